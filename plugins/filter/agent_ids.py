@@ -46,9 +46,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 
 
 def agent_ids(groups: object) -> list[dict[str, Any]]:
-    """Return the name and ID of each distinct agent, in the order of the recovery groups.
+    """Return the name and ID of each distinct recovery agent (a holder of secret shares) in the recovery groups.
 
-    Agents with expired certificates are included, because their keys still decrypt existing shares.
+    The order is that of ``groups``. Agents with expired certificates are included, because their keys still decrypt
+    existing shares.
 
     Raises:
         AnsibleFilterError: The groups are malformed, or an agent has no readable encryption certificate.
@@ -71,6 +72,7 @@ def agent_ids(groups: object) -> list[dict[str, Any]]:
 
 
 def _read_agent_id(agent: Mapping[str, Any]) -> str:
+    """Return a recovery agent's ID: the SHA-256 digest of the public key in their encryption certificate."""
     try:
         return key_id_of_certificate(
             pem.read_single_block(str(agent.get("encryption_certificate", "")), pem.CERTIFICATE)

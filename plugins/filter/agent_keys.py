@@ -71,15 +71,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference i
 def agent_keys(
     purposes: Sequence[Mapping[str, Any]], agent: str, folder: str, secrets: Mapping[str, Any]
 ) -> list[dict[str, Any]]:
-    """Return an item of keyops_keys for each key of a recovery agent, with its CSR in the agent's directory.
+    """Return an entry for the inventory variable ``keyops_keys`` for each key of a recovery agent, with CSR options.
 
     An agent's own keys are not archived: an agent who loses them is replaced.
 
     Args:
         purposes: The ``name``, ``key``, ``usage`` and ``algorithm`` of each key.
         agent: The agent's name.
+        folder: The directory for the CSRs.
         secrets: The ``passphrase`` of key files, the ``pin`` of a card whose URI has no pin-source, and
-            ``accept_findings`` for a signing key on the card.
+            ``accept_findings`` (the tolerated token weaknesses) for a signing key on the card.
 
     Raises:
         AnsibleFilterError: The passphrase of a key file or the PIN of a card is missing.
@@ -98,7 +99,10 @@ def agent_keys(
 
 
 def _choose_storage_options(purpose: Mapping[str, Any], secrets: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options that depend on whether the key is in a file or on a smart card."""
+    """Return the options for a recovery agent's key that depend on whether it is in a file or on a smart card.
+
+    ``purpose`` has the key's location and usage. The passphrase or PIN is taken from ``secrets``.
+    """
     if not is_token(purpose["key"]):
         if secrets.get("passphrase") is None:
             raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")

@@ -64,7 +64,11 @@ _FORMS = ("page", "sarif", "metrics")
 def audit_report(
     audit: Outcome, form: str, history: Sequence[HistoryEntry] = (), title: str = "Private keys"
 ) -> object:
-    """Render the result of fleet_audit as an HTML page, SARIF or Prometheus metrics.
+    """Render the result of the module fleet_audit as an HTML page, SARIF or Prometheus metrics.
+
+    Args:
+        form: ``page``, ``sarif`` or ``metrics``.
+        history: The summaries of past audits, for the chart on the HTML page.
 
     Raises:
         AnsibleFilterError: The form is unknown, or the value is not an audit result of this version.

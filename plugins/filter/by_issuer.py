@@ -61,7 +61,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 def by_issuer(
     keys: list[dict[str, Any]], issuer: object = None, passphrases: bool = False
 ) -> list[issuers.IssuerGroup]:
-    """Group the certificates of a list like keyops_keys by their issuer.
+    """Group the certificates that the inventory's keys need by the CA that is to issue them.
+
+    Args:
+        keys: A list like the inventory variable ``keyops_keys``.
+        issuer: The CA settings for keys that name no issuer of their own.
+        passphrases: Whether to include the keys' passphrases in the result.
 
     Raises:
         AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.

@@ -70,7 +70,7 @@ def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> 
 
 
 def _list_csrs(variables: Mapping[str, Any], batch: str) -> list[str]:
-    """Return a host's CSRs that belong to one CA's batch."""
+    """Return the pending CSRs in a host's variables that are for one CA, which ``batch`` identifies."""
     return [row["request"] for row in variables.get("__keyops_at_cas", ()) if row["batch"] == batch]
 
 

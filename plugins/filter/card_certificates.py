@@ -55,15 +55,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 def card_certificates(
     exports: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], issuer: object = None
 ) -> list[dict[str, Any]]:
-    """Return an item of hsm_certificate for each key that is exported to a smart card, or generated on the same card.
+    """List the certificates to write to smart cards, as the option ``keys`` of the module hsm_certificate.
+
+    The list covers each key that is exported to a card, or generated on the same card, and that has a certificate.
 
     Args:
-        exports: A list like keyops_exports.
-        keys: A list like keyops_keys.
-        issuer: The default issuer, like keyops_issuer.
+        exports: The key exports, like the inventory variable ``keyops_exports``.
+        keys: The host's keys, like the inventory variable ``keyops_keys``.
+        issuer: The CA settings for keys that name no issuer of their own.
 
     Raises:
-        AnsibleFilterError: An item is invalid.
+        AnsibleFilterError: An entry of either list is invalid.
     """
     items = []
     try:
@@ -84,7 +86,7 @@ def card_certificates(
 
 
 def _has_certificate(item: Mapping[str, Any], default_issuer: object) -> bool:
-    """Return whether an item names a certificate, or gets one from an issuer."""
+    """Return whether a key's inventory entry names a certificate file, or has a CSR and a CA to issue one."""
     if item.get("certificate"):
         return True
     return "request" in item and bool(issuers.get_issuer(item, default_issuer))
@@ -97,7 +99,10 @@ def _identify_card(key_uri: str) -> tuple[str | None, ...]:
 
 
 def _build_item(key: str, source: Mapping[str, Any], certificate: str) -> dict[str, Any]:
-    """Return an item of hsm_certificate, with the PIN from the export or declared key."""
+    """Return an entry of the option ``keys`` of the module hsm_certificate: key URI, certificate path and PIN.
+
+    ``source`` is the inventory entry of the export or the key, from which the PIN is copied if it has one.
+    """
     item = {"key": key}
     if source.get("pin") is not None:
         item["pin"] = source["pin"]

@@ -43,7 +43,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 
 
 def write_code(value: str) -> str:
-    """Return the numeric code with which people confirm an ID by telephone; raise AnsibleFilterError for a non-ID."""
+    """Format the first 128 bits of an ID as 48 decimal digits, which people compare by telephone.
+
+    Raises:
+        AnsibleFilterError: The ID is not 64 hexadecimal digits.
+    """
     try:
         return spoken_code.format_code(check_digest(value))
     except FormatError:

@@ -56,13 +56,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
 def delivered_keys(
     exports: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]] = ()
 ) -> list[dict[str, object]]:
-    """Return an item of private_key that removes each exported key.
+    """Return the option ``keys`` with which the module private_key deletes each exported key from the host.
 
-    A signing key that key_export has put into a token, and read back, has no archive and needs none.
+    A signing key that key_export has put into a token, and read back, may be deleted although it is not archived.
 
     Args:
-        rows: The results of key_export.
-        keys: The declared keys of the host.
+        exports: The key exports, like the inventory variable ``keyops_exports``.
+        rows: The results of the module key_export.
+        keys: The host's keys, like the inventory variable ``keyops_keys``.
     """
     declared = {item["key"]: item for item in keys}
     items: dict[str, dict[str, object]] = {}
@@ -79,6 +80,10 @@ def delivered_keys(
 
 
 def _build_removal_item(exported: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, object]:
+    """Return the ``state: absent`` entry with which the module private_key deletes an exported key from the host.
+
+    ``exported`` is the key's entry in the export, and ``declared`` its entry in the inventory, which may be empty.
+    """
     item = {"key": exported["key"], "state": "absent"}
     if "passphrase" in exported:
         item["passphrase"] = exported["passphrase"]

@@ -39,7 +39,7 @@ from typing import Any
 
 
 def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return an item of key_export_info for each distinct key, with the destinations of its exports."""
+    """Return each distinct key in ``exports`` with all its export destinations, for the module key_export_info."""
     destinations: dict[str, list[str]] = {}
     for export in exports:
         for item in export["keys"]:

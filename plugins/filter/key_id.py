@@ -47,7 +47,7 @@ _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line 
 
 
 def key_id(value: str) -> str:
-    """Return the key ID of a PEM public key, certificate or CSR, or of an SSH public key.
+    """Return the key ID (SHA-256 of the SubjectPublicKeyInfo) of a PEM public key, certificate or CSR, or SSH key.
 
     Raises:
         AnsibleFilterError: The value has no public key, several, or a private key. The message does not quote it.
@@ -65,6 +65,7 @@ def key_id(value: str) -> str:
 
 
 def _read_pem_key_id(text: str) -> str:
+    """Return the SHA-256 digest of the SubjectPublicKeyInfo in a single PEM public key, certificate or CSR."""
     content = pem.read_single_block(text, (*pem.PUBLIC_KEY, *pem.CERTIFICATE, *pem.CSR))
     label = next(pem.split(text)).label
     if label in pem.PUBLIC_KEY:
@@ -84,6 +85,7 @@ def _read_csr_public_key(request: bytes) -> bytes:
 
 
 def _read_ssh_key_id(data: bytes) -> str:
+    """Return the SHA-256 digest of an SSH public key's SubjectPublicKeyInfo; ``data`` must hold exactly one key."""
     key_ids = ssh.read_key_ids(data)
     if len(key_ids) != 1:
         raise FormatError("expected exactly one SSH public key")

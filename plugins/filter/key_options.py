@@ -70,10 +70,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import decl
 def key_options(
     keys: list[DeclaredKey], module: str, issuer: object = None, notifies: bool = False
 ) -> list[dict[str, Any]]:
-    """Return the items of a list like keyops_keys that apply to a module, with only the options that it accepts.
+    """Return the inventory's key entries that apply to an Ansible module, with only the options that it accepts.
+
+    Args:
+        keys: A list like the inventory variable ``keyops_keys``.
+        issuer: The CA settings for keys that name no issuer of their own.
+        notifies: For the module key_services, return all keys, not only those that name services or file copies.
 
     Raises:
-        AnsibleFilterError: The module is unknown, or an item is invalid.
+        AnsibleFilterError: The module is unknown, or an entry is invalid.
     """
     names = declared_keys.MODULES
     if module not in names:

@@ -58,11 +58,11 @@ from typing import Any
 def keys_to_request(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] = ()
 ) -> list[dict[str, Any]]:
-    """Return an item of recovery_request for each lost key, with its declared options, and for each further key ID.
+    """Return the option ``keys`` of the module recovery_request, which asks to restore lost keys from the archive.
 
     Args:
-        rows: The results of lost_key_info for lost keys.
-        keys: The host's declared keys, in the form that recovery_request accepts.
+        rows: The results of the module lost_key_info for the lost keys.
+        keys: The host's keys from the inventory. A lost key gets the options of the entry with its location.
         key_ids: Further keys to request, without a destination.
     """
     declared = {item["key"]: item for item in keys}

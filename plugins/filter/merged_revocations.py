@@ -48,7 +48,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 
 def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:
-    """Merge the revocation results of several issuers into one row for each certificate.
+    """Merge the results of asking several CAs to revoke certificates into one result for each certificate.
+
+    Args:
+        attempts: For each CA, the PEM ``certificates`` that it was asked to revoke, and the ``result`` of that task.
 
     Raises:
         AnsibleFilterError: A certificate is not in PEM format.

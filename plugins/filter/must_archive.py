@@ -57,12 +57,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 def must_archive(
     keys: list[dict[str, Any]], policy: object, recovery_groups: list[object] | None = None
 ) -> list[dict[str, Any]]:
-    """Return the declared keys that the policy requires to be archived.
+    """Return the inventory's key entries whose usage the key policy requires to be archived.
 
-    Keys with ``state: absent`` are omitted. With ``recovery_groups``, so are keys that will be archived.
+    Keys with ``state: absent`` are omitted. If ``recovery_groups`` (the people who can recover archived keys) is
+    given, keys that will be archived are omitted too, so that only the violations of the policy remain.
 
     Raises:
-        AnsibleFilterError: The policy or an item is invalid.
+        AnsibleFilterError: The policy or an entry is invalid.
     """
     # Imported here: Ansible loads all filters together, and the policy code would add about 50 ms to every run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
@@ -88,6 +89,7 @@ def must_archive(
 
 
 def _requires_archiving(rules: Mapping[str, Any]) -> bool:
+    """Return whether the policy rules for one key usage include an enforced rule ``archive: required``."""
     rule = rules.get("archive")
     return rule is not None and rule.enforced and rule.value == "required"
 

@@ -60,13 +60,14 @@ _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 def recovery_places(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], host: str
 ) -> list[dict[str, Any]]:
-    """Return an item of key_recovery for each requested key that has a destination.
+    """Return the option ``keys`` of the module key_recovery: where to restore each key of a recovery request.
 
     The destination is the one in the recovery request, or else the location from which this host last archived the key.
+    Keys without a destination are omitted.
 
     Args:
-        rows: The results of key_archive_info for a recovery request.
-        keys: The host's declared keys, in the form that key_recovery accepts.
+        rows: The results of the module key_archive_info for a recovery request.
+        keys: The host's keys from the inventory, in the form that key_recovery accepts.
         host: The host's inventory name.
     """
     declared = {item["key"]: item for item in keys}
@@ -79,7 +80,11 @@ def recovery_places(
 
 
 def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any], host: str) -> str | None:
-    """Return the location from which the host last archived the key, if it is declared and not a PKCS#12 file."""
+    """Return the path or URI from which the host last archived a key, or None if it is no place to restore the key to.
+
+    The location must be in ``declared`` (the inventory's keys by location), and must not be a PKCS#12 file.
+    ``row`` is the key's result from the module key_archive_info.
+    """
     locations = [revision["place"] for revision in row["revisions"] if revision["host"] == host]
     if locations and locations[-1] in declared and not _PKCS12.search(locations[-1]):
         return locations[-1]

@@ -58,11 +58,13 @@ _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 def retired_keys(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] | None = None
 ) -> list[dict[str, object]]:
-    """Return an item for each old key whose retention period has passed, or whose ID is given.
+    """Return the option ``keys`` with which the module private_key deletes old keys that a rotation has replaced.
 
     Args:
-        rows: The results of key_rotation_info.
-        keys: The rotated keys. Items for the same key are merged, and the later options apply.
+        rows: The results of the module key_rotation_info.
+        keys: The inventory entries of the rotated keys. Entries for one key are merged, and the later options apply.
+        key_ids: Select these old keys, if their rotation is complete. By default, those whose retention period has
+            passed are selected.
     """
     items: dict[str, dict[str, Any]] = {}
     for item in keys:
@@ -80,6 +82,10 @@ def retired_keys(
 
 
 def _build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
+    """Return the ``state: absent`` entry with which the module private_key deletes an old key after a rotation.
+
+    ``old`` describes the old key. ``item`` is the current key's inventory entry, whose passphrase, PIN and usage apply.
+    """
     removed = {"key": old["key"], "state": "absent"}
     for name in _INHERITED:
         if item.get(name) is not None:
@@ -94,7 +100,10 @@ def _build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict
 
 
 def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
-    """Return the paths at which certificates and CSRs of the key may be."""
+    """Return the paths that may hold certificates and CSRs of a key to be deleted, which show how it was used.
+
+    ``old`` describes that key, and ``item`` is the inventory entry from whose paths the result is derived.
+    """
     request = item.get("request")
     files: rotation_files.RotationPaths = {
         "key": item["key"],

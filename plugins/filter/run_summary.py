@@ -72,7 +72,11 @@ class _Outcome:
 def run_summary(
     hosts: Iterable[str], hostvars: Mapping[str, Any], steps: Iterable[str], check_mode: bool = False
 ) -> list[str]:
-    """Return one summary line for each of the first keys, problems first, and then the number of the other keys."""
+    """Return lines that tell what a playbook run did to each key, from the results registered in ``hostvars``.
+
+    Keys with problems come first. After ten keys, one line counts the rest. ``steps`` names the work to report, such as
+    ``provision`` or ``rotate``.
+    """
     readers = [_STEPS[step] for step in steps]
     keys: dict[tuple[str, str], list[_Outcome]] = {}
     for host in hosts:
@@ -108,12 +112,15 @@ def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> s
 
 
 def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
-    """Return the result rows of a registered variable, or none if it is undefined."""
+    """Return the list ``results`` of the registered variable ``name``, or an empty list if it is undefined."""
     return list(variables.get(name, {}).get("results") or ())
 
 
 def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Iterator[_Outcome]:
-    """Yield the outcomes in a registered result. Without a verb, each row names its own action."""
+    """Yield what the task that registered the variable ``name`` did: its failure, and lost, refused or changed keys.
+
+    ``verb`` is the word that reports a change, such as "archived". By default, each key's own ``action`` is used.
+    """
     yield from _read_failure(variables, name)
     for row in _list_rows(variables, name):
         if "lost" in (row.get("action"), row.get("state")):
@@ -125,7 +132,7 @@ def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Ite
 
 
 def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]:
-    """Yield an outcome if the task that registered this variable failed or could not reach the host."""
+    """Yield an entry for the run summary if the task that registered ``name`` failed or could not reach the host."""
     result = variables.get(name, {})
     if result.get("unreachable"):
         yield _Outcome({}, "UNREACHABLE", True)
@@ -146,7 +153,11 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
 
 
 def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
-    """Return the keys that provisioned_keys has certified, or that the role certify has certified after it."""
+    """Return the locations of the keys that received a certificate in this run.
+
+    ``name`` is the registered result of the module provisioned_keys. Keys that it left waiting for a CA count if the
+    role certify has certified them since.
+    """
     result = variables.get(name, {}).get("certified", {})
     waiting = {row["key"] for row in result.get("waiting", ())}
     own = {row["key"] for row in result.get("results") or () if row["changed"]}
@@ -154,7 +165,7 @@ def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
 
 
 def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Outcome]:
-    """Yield the outcomes of a host's rotations and renewals."""
+    """Yield what happened to each of a host's keys during key rotation and certificate renewal, for the run summary."""
     yield from _read_failure(variables, "keyops_rotation")
     certified = _find_certified(variables, "__keyops_prepared_keys")
     switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
@@ -191,19 +202,19 @@ def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 
 
 def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
-    """Yield an outcome for each key in a recovery request."""
+    """Yield a run summary entry for each key whose recovery the host requested, and one if that task failed."""
     yield from _read_failure(variables, "keyops_request")
     yield from (_Outcome(row, "requested") for row in _list_rows(variables, "keyops_request"))
 
 
 def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
-    """Yield whether an agent has approved each requested key."""
+    """Yield a run summary entry for each key in a recovery request: whether the recovery agent approved it."""
     for row in _list_rows(variables, "__keyops_approval"):
         yield _Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
 
 
 def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
-    """Yield how many items each key has decrypted during data recovery."""
+    """Yield a run summary entry for each key used in data recovery: how many mails and files it decrypted."""
     yield from _read_failure(variables, "__keyops_data_recovered")
     used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
     for key_id in sorted(set().union(*used)):

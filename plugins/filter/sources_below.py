@@ -46,7 +46,7 @@ from typing import Any
 
 
 def sources_below(sources: Sequence[Mapping[str, Any]], folder: str) -> list[dict[str, Any]]:
-    """Return the sources of data_recovery with each ``dest`` prefixed by the output directory."""
+    """Return the option ``sources`` of the module data_recovery, with ``folder`` prepended to each ``dest`` path."""
     return [{**source, "dest": f"{folder}/{source['dest']}"} for source in sources]
 
 

@@ -69,12 +69,13 @@ _NOT_INHERITED = ("regenerate", "certificate", "certificates")
 def successor_keys(
     keys: Sequence[dict[str, Any]], rows: Sequence[Mapping[str, Any]], rotated: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
-    """Return an item like those of keyops_keys for the successor of each key that is being rotated.
+    """Return an inventory entry for the new key that will replace each key that is being rotated.
 
-    A successor has the options of its key, but its own location, CSR and certificate.
+    The new key has the options of the current key, but its own location, CSR and certificate.
 
     Args:
-        rows: The results of key_rotation_info.
+        keys: The current keys, like the inventory variable ``keyops_keys``.
+        rows: The results of the module key_rotation_info.
         rotated: That module's option ``keys``, which names the certificates.
     """
     declared = {item["key"]: item for item in keys}
@@ -87,6 +88,13 @@ def successor_keys(
 
 
 def _build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
+    """Return the inventory entry for the new key of a rotation, with its own key, CSR and certificate paths.
+
+    Args:
+        item: The inventory entry of the current key, whose other options are copied.
+        row: The current key's result from the module key_rotation_info.
+        certificate: The path of the current key's certificate, if it has one.
+    """
     successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
     successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
     files = RotationPaths(

@@ -57,7 +57,7 @@ class LookupModule(LookupBase):
     def run(
         self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any
     ) -> list[list[dict[str, Any]]]:
-        """Return one list of agents for each directory."""
+        """Return one list of recovery agents for each directory in ``terms``, which has one YAML file per agent."""
         return [_read_agents(Path(term)) for term in terms]
 
 
@@ -86,6 +86,7 @@ def _is_hidden_or_backup(path: Path) -> bool:
 
 
 def _read_agent(path: Path) -> dict[str, Any]:
+    """Return a recovery agent's name and certificates from a YAML file; raise AnsibleLookupError if it is invalid."""
     try:
         agent = yaml.safe_load(path.read_bytes())
     except (OSError, ValueError, yaml.YAMLError) as error:

@@ -49,7 +49,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 
 
 def archivable(value: object) -> bool:
-    """Return whether a key with this usage, or these facts, can be archived.
+    """Return whether a key can be archived, which is true only of key transport and key agreement keys.
+
+    Args:
+        value: A key usage, or a dictionary with ``usage`` and optionally ``algorithm``. If the dictionary has a boolean
+            ``archivable``, that is the answer.
 
     Raises:
         AnsibleFilterError: The value is neither a valid usage nor a dictionary with one.

@@ -28,10 +28,12 @@ class CaFiles:
 
     @property
     def key(self) -> Path:
+        """The path of the CA's private key."""
         return self.folder / "ca.key"
 
     @property
     def certificate(self) -> Path:
+        """The path of the CA's certificate chain."""
         return self.folder / "ca.pem"
 
 

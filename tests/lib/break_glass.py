@@ -41,7 +41,7 @@ _END_MARKER = "the step has ended"
 
 
 def _read_steps() -> dict[str, str]:
-    """Return the shell commands of each step of the break-glass pages, by the step's name."""
+    """Return the shell commands of each step in the documentation of manual emergency recovery, by step name."""
     steps = {}
     for page in PAGES:
         steps.update(re.findall(r"<!-- step: ([a-z ]+) -->\n```sh\n(.*?)```\n", page.read_text(), re.DOTALL))
@@ -65,6 +65,7 @@ class Terminal:
     def __init__(
         self, folder: Path, programs: Iterable[str] = PROGRAMS, shell: str = "bash", **variables: object
     ) -> None:
+        """Start an interactive shell in ``folder``, with only ``programs`` in its PATH and these ``variables`` set."""
         prerequisites.require("sqlite3", "ssss")
         links = folder / "programs"
         links.mkdir()
@@ -89,7 +90,7 @@ class Terminal:
             )
 
     def run(self, step: str, **variables: object) -> str:
-        """Set the shell variables, paste the commands of a step, and return their output, which confirms success.
+        """Set shell variables, run the named step of the manual recovery instructions, and return its output.
 
         Raises:
             StepFailed: The step printed STOP and exited with an error.
@@ -122,7 +123,7 @@ class Terminal:
         return output
 
     def close(self) -> None:
-        """Exit the shell, and remove the directories that the page created in /dev/shm."""
+        """Exit the shell, and remove the working directories that its commands created in /dev/shm."""
         self._shell.communicate()
         for directory in self._made:
             shutil.rmtree(directory)

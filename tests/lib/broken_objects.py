@@ -66,7 +66,12 @@ def corrupt_object(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
 
 
 def _corrupt_json(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield copies of a JSON value with one defect each, together with a description of the defect."""
+    """Yield copies of a JSON value with one defect each, as pairs of a description and the corrupted copy.
+
+    Args:
+        directory: The directory for the keys of invalid certificates that openssl creates.
+        json_path: The value's position in the whole document, which starts each description.
+    """
     if isinstance(value, dict):
         yield f"{json_path} with another member", {**value, "another": ""}
         for name, item in value.items():

@@ -39,6 +39,7 @@ class Browser:
     """
 
     def __init__(self, folder: Path) -> None:
+        """Start headless Chromium with its profile in ``folder``, and attach to its page with the DevTools protocol."""
         prerequisites.require("chromium", "namespaces")
         to_read, to_write = _create_pipe()
         from_read, from_write = _create_pipe()
@@ -72,6 +73,7 @@ class Browser:
         return self
 
     def __exit__(self, *_exception: object) -> None:
+        """Terminate the browser and close the pipes to it."""
         self._process.terminate()
         self._process.wait(timeout=_TIMEOUT)
         os.close(self._to)

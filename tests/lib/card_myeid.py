@@ -40,9 +40,11 @@ class MyEid(Card):
     ATR = bytes.fromhex("3bf51800008131fe454d794549449a")
 
     def make_new(self) -> dict:
+        """Return the persistent state of a new MyEID card: two empty directories, no PINs, and not activated."""
         return self._initialise(bytes.fromhex("ffff000fff000fff"))
 
     def reset(self) -> None:
+        """Simulate a power cycle: select the master file, and forget verified PINs and the selected key."""
         self._current: tuple[int, ...] = MASTER
         self._verified: set[int] = set()
         self._environment: dict[int, bytes] = {}
@@ -211,7 +213,7 @@ class MyEid(Card):
         record["tries"][0] = record["most"][0]
 
     def do_2e(self, p1: int, p2: int, body: bytes) -> None:
-        """Log out."""
+        """Handle the card's logout command (instruction 0x2E): forget all verified PINs."""
         self._verified.clear()
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
@@ -229,7 +231,10 @@ class MyEid(Card):
             raise Refused("6a81")
 
     def _put_key(self, part: int, body: bytes) -> None:
-        """Import one component of an RSA key. The public exponent (0x81) and the primes (0x83, 0x84) complete it."""
+        """Import one RSA key component, which the tag ``part`` identifies, into the card's selected key file.
+
+        The key is complete once the public exponent (0x81) and both primes (0x83, 0x84) have arrived.
+        """
         file = self._file()
         self._allow(file["access"][1] & 15)
         if file["type"] != RSA_KEY:
@@ -277,7 +282,7 @@ class MyEid(Card):
         self._environment = read_tlvs(body)
 
     def _use_key(self) -> tuple[Any, int]:
-        """Check access to the key of the security environment, and return the key and the algorithm reference."""
+        """Check access to the key that MANAGE SECURITY ENVIRONMENT selected; return it and the algorithm reference."""
         path = self._folder() + struct.unpack(">H", self._environment[0x81])
         file = self.content["files"].get(path)
         if file is None:

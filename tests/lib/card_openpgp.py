@@ -39,7 +39,7 @@ ADMIN = "admin"
 
 
 def _encode_supported_algorithms() -> bytes:
-    """Return the data object "algorithm information", which lists the algorithms of each role."""
+    """Return the OpenPGP data object "algorithm information", which lists the algorithms for each of the three keys."""
     encoded = b""
     for tag, supported in SUPPORTED_ALGORITHMS.items():
         for attributes in supported:
@@ -53,6 +53,7 @@ class OpenPgp(Card):
     ATR = bytes.fromhex("3bda18ff81b1fe751f030031f573c001600090001c")
 
     def make_new(self) -> dict:
+        """Return the persistent state of a new OpenPGP card: default data objects and PINs, and no keys."""
         data = {0x5B: b"", 0x5F2D: b"", 0x5F35: b"9", 0x5E: b"", 0x5F50: b"", 0xC4: bytes.fromhex("007f7f7f030003")}
         for tag in ALGORITHM_TAGS.values():
             data[tag] = RSA[2048]
@@ -63,11 +64,12 @@ class OpenPgp(Card):
         return {"data": data, "keys": {}, "pins": {USER: b"123456", ADMIN: b"12345678"}, "tries": {USER: 3, ADMIN: 3}}
 
     def reset(self) -> None:
+        """Simulate a power cycle: forget the verified PINs and the selected certificate."""
         self._verified: set[int] = set()
         self._certificate = 0
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle SELECT."""
+        """Handle the APDU SELECT, which succeeds only for the ID of the OpenPGP application."""
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x6F, write_tlv(0x4F, AID))
@@ -77,7 +79,7 @@ class OpenPgp(Card):
         self._certificate = p1
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GET DATA."""
+        """Handle the APDU GET DATA: return the data object whose tag is in P1 and P2."""
         tag = p1 << 8 | p2
         data = self.content["data"]
         if tag == 0x7F21:
@@ -111,7 +113,7 @@ class OpenPgp(Card):
         return write_tlv(0x73, write_tlv(0x4F, AID) + write_tlv(0x5F52, HISTORICAL_BYTES) + lengths + inner)
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle PUT DATA. Changing the algorithm of a role deletes its key."""
+        """Handle the APDU PUT DATA: store a data object. Changing the algorithm of a key slot deletes its key."""
         tag = p1 << 8 | p2
         self._require(0x83)
         roles = {algorithm: role for role, algorithm in ALGORITHM_TAGS.items()}
@@ -188,6 +190,7 @@ class OpenPgp(Card):
         return self._sign(AUTHENTICATE, body)
 
     def _sign(self, role: int, data: bytes) -> bytes:
+        """Sign a DigestInfo (RSA) or a digest (ECDSA, returned as r and s) with the card's key in the slot ``role``."""
         key = load_key(self.content["keys"].get(role))
         if isinstance(key, rsa.RSAPrivateKey):
             return card_reader.sign_padded(key, data)

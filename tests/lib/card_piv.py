@@ -58,6 +58,7 @@ class Piv(Card):
     ATR = bytes.fromhex("3bf81300008131fe15597562696b657934d4")  # a YubiKey 4's
 
     def make_new(self) -> dict:
+        """Return the persistent state of a new PIV card, with three generated keys and their certificates."""
         keys = {
             AUTHENTICATION: ec.generate_private_key(ec.SECP256R1()),
             SIGNATURE: rsa.generate_private_key(65537, 2048),
@@ -70,17 +71,18 @@ class Piv(Card):
         return {"data": data, "keys": {reference: serialize_key(key) for reference, key in keys.items()}, "tries": 3}
 
     def reset(self) -> None:
+        """Simulate a power cycle: forget that the PIN was verified."""
         self._verified = False
         self._fresh = False  # whether no key has been used since the PIN was verified
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle SELECT."""
+        """Handle the APDU SELECT, which succeeds only for the ID of the PIV application."""
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x61, write_tlv(0x4F, AID[5:]) + write_tlv(0x79, write_tlv(0x4F, AID[:5])))
 
     def do_cb(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GET DATA."""
+        """Handle the APDU GET DATA: return the PIV data object whose tag is in ``body``."""
         tag = int.from_bytes(read_tlvs(body)[0x5C], "big")
         if tag == 0x7E:
             return DISCOVERY

@@ -130,6 +130,7 @@ class Card(abc.ABC):
     ATR: ClassVar[bytes]
 
     def __init__(self, path: Path) -> None:
+        """Load an emulated card's persistent state from the file ``path``, or start as a new card if it is missing."""
         self._path = path
         self._saved = b""
         self._chained = b""  # the data of an unfinished command chain
@@ -139,14 +140,17 @@ class Card(abc.ABC):
 
     @abc.abstractmethod
     def make_new(self) -> Any:
-        """Return the content of a new card."""
+        """Return the persistent state of a new emulated card, such as its files, keys and PINs."""
 
     @abc.abstractmethod
     def reset(self) -> None:
         """Clear the state that a card loses without power."""
 
     def _save(self) -> None:
-        """Save the content if it has changed, and count down to the card's removal (see ``cards.pulled_out``)."""
+        """Write the card's state to its file if it has changed.
+
+        If a test has scheduled the card's removal after a number of changes, reduce that number by one.
+        """
         content = pickle.dumps(self.content)
         countdown = self._path.with_suffix(".pull")
         if content == self._saved:
@@ -194,7 +198,7 @@ class Card(abc.ABC):
         return bytes(result) + bytes.fromhex(status)
 
     def do_c0(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GET RESPONSE."""
+        """Handle the APDU GET RESPONSE: return the data that did not fit into the previous response."""
         left = self._left
         self._left = b""
         return left

@@ -18,6 +18,7 @@ class Office:
     """An archive of two keys, shared among three agents without ML-KEM keys. ``former`` lists the two who leave."""
 
     def __init__(self, folder):
+        """Set up a test archive in ``folder``: two archived keys, three recovery agents, and a key to sign requests."""
         self.scene = story.create_scene(folder)
         self.host = self.scene.machine("mail1")
         self.controller = self.scene.machine("controller")
@@ -30,11 +31,14 @@ class Office:
         self.former = self.scene.agents[:2]
 
     def open(self, check_mode=False):
-        """Open the vault."""
+        """Open the SQLite vault that holds the test's archived keys."""
         return open_vault({"backend": "sqlite", "path": str(self.scene.vault_path)}, check_mode)
 
     def replace(self, share_index, name, layered=True):
-        """Hand an agent's shares over to a new agent, who has an ML-KEM key if ``layered`` is true."""
+        """Replace the recovery agent at ``share_index`` with a new agent ``name``, who takes over their secret shares.
+
+        If ``layered`` is true, the new agent has a post-quantum (ML-KEM) key.
+        """
         leaving = self.scene.agents[share_index]
         successor = self.enrol(name, layered)
         leaving.hand_over(self.scene.vault_path, successor)
@@ -49,14 +53,14 @@ class Office:
         return successor
 
     def complete(self, share_index, successor):
-        """Replace an agent in the recovery group with the successor, and complete the handover."""
+        """Put ``successor`` in place of the recovery agent at ``share_index``, and finalize the transfer of shares."""
         leaving = self.scene.agents[share_index]
         self.scene.agents[share_index] = successor
         groups = self.scene.groups()
         self.controller.run("handover_completion", agent=leaving.name, recovery_groups=groups)
 
     def ask(self, **options):
-        """Request a decision to destroy the shares without the post-quantum layer, and return the decision ID."""
+        """Start a vote of the recovery agents on destroying key shares that lack ML-KEM encryption; return its ID."""
         directory = self.scene.folder
         signing = {
             "signing_key": str(directory / "office.key"),
@@ -66,22 +70,22 @@ class Office:
         return result["decision_id"]
 
     def approve(self, decision_id, *agents):
-        """Let each of the agents consent to a decision."""
+        """Let each of these recovery agents approve the vote with this ID, and return the module results."""
         return [agent.decide(self.scene.vault_path, decision_id) for agent in agents]
 
     def destroy(self, decision_id, **options):
-        """Destroy the shares without the post-quantum layer that a decision covers."""
+        """Destroy the key shares without ML-KEM encryption, as the recovery agents approved in this vote."""
         return self.controller.run("key_destruction", decision_id=decision_id, purpose="protect", **options)
 
     def list_plain(self, *agents):
-        """Return the vault paths of these agents' shares that exist without the post-quantum layer."""
+        """Return the vault paths of these recovery agents' key shares that lack post-quantum (ML-KEM) encryption."""
         agent_ids = {read_agent_id(agent) for agent in agents}
         with self.open(True) as vault:
             existing = vault.exists(vault.list("shares/"))
             return [path for path in existing if path.split("/")[1] in agent_ids]
 
     def count_handed(self):
-        """Count the statements in the vault that pass on shares without the post-quantum layer."""
+        """Count the signed messages in the vault that pass on key shares without post-quantum (ML-KEM) encryption."""
         with self.open(True) as vault:
             return len(share_statements.read(vault, with_layer=False))
 
@@ -99,12 +103,12 @@ def read_agent_id(agent):
 
 
 def list_states(result):
-    """Return the state of each row in a module's result."""
+    """Return the ``state`` of each entry in the list ``results`` that a module returned."""
     return [row["state"] for row in result["results"]]
 
 
 def prove(office, *agents):
-    """Let each of the agents prove that they can still decrypt their shares."""
+    """Let each of these recovery agents prove that they can still decrypt their key shares in the test archive."""
     for agent in agents:
         agent.prove(office.scene.vault_path)
 

@@ -26,7 +26,10 @@ _AGENTS = ("anna", "ben", "carl", "dora", "emil", "again/carl", "nina", "otto", 
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
-    """Create the officer's key and the recovery agents, some with post-quantum keys, and return the agents."""
+    """Create test recovery agents, some with post-quantum keys, and return them by their subdirectory.
+
+    Also create the signing key of the officer, the person who administers the agents.
+    """
     agents = {}
     for path in _AGENTS:
         agents[path] = story.make_agent((directory / path).parent, Path(path).name, "EC:P-256")
@@ -51,6 +54,10 @@ class Company:
     """
 
     def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
+        """Set up a test company whose keys any two of three recovery agents from ``people`` can recover.
+
+        With ``escrow``, two agents of an external notary form a second recovery group.
+        """
         self.directory = directory
         self.people = people
         self.scene = story.Scene(directory)
@@ -66,18 +73,18 @@ class Company:
         self._officer = people["anna"].folder.parent / "officer"
 
     def group(self, name: str) -> dict:
-        """Return the item of the option ``recovery_groups`` for one group."""
+        """Return the named recovery group (agents, threshold, lost agents) as an entry of ``recovery_groups``."""
         members = self.members[name]
         agents = [self.people[member].option() for member in members]
         lost = [self.people[member].name for member in members if member in self.lost]
         return {"name": name, "threshold": self.thresholds[name], "agents": agents, "lost": lost}
 
     def groups(self) -> list[dict]:
-        """Return the value of the option ``recovery_groups``."""
+        """Return all recovery groups (agents and thresholds) as the module option ``recovery_groups``."""
         return [self.group(name) for name in self.members]
 
     def list_present(self, *groups: str) -> list[str]:
-        """Return the agents who are not lost, of these recovery groups or by default of all."""
+        """Return the recovery agents not reported as lost, of the named recovery groups or by default of all."""
         present = []
         for name in groups or self.members:
             present += [member for member in self.members[name] if member not in self.lost]
@@ -92,27 +99,27 @@ class Company:
         return self.key_ids[name]
 
     def replace(self, group: str, leaving: str, successor: str) -> None:
-        """Replace an agent of a recovery group in the inventory only."""
+        """Replace an agent of a recovery group in the inventory only, without transferring their key shares."""
         self.members[group] = [successor if member == leaving else member for member in self.members[group]]
 
     def hand_over(self, group: str, leaving: str, successor: str) -> None:
-        """Replace an agent in the inventory, and run all steps of the handover to the successor."""
+        """Replace an agent of a recovery group in the inventory, and transfer their key shares to the successor."""
         self.replace(group, leaving, successor)
         self.people[leaving].hand_over(self.path, self.people[successor])
         self.people[successor].take_over(self.path, self.people[leaving])
         self.complete(agent=self.people[leaving].name)
 
     def complete(self, **options: str) -> dict:
-        """Run handover_completion, the last step of a change of agents."""
+        """Run the module handover_completion, which finalizes the transfer of key shares to new recovery agents."""
         return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
 
     def write_deposit(self) -> dict:
-        """Write the escrow deposit for the notary."""
+        """Write the escrow deposit: a file with a copy of the key archive for a third party, the notary."""
         options = {"group": "notary", "dest": str(self.deposit_path), "signing_key": f"{self._officer}.key"}
         return self.controller.run("escrow_deposit", recovery_groups=self.groups(), **options)
 
     def receive_deposit(self) -> dict:
-        """Let the notary verify the escrow deposit, and store the notary's receipt in the vault."""
+        """Let the notary verify their escrow copy of the key archive, and store their signed receipt in the vault."""
         certificate = Path(f"{self._officer}.pem").read_text()
         receipt = str(self.directory / "receipt")
         Path(receipt).unlink(missing_ok=True)
@@ -127,7 +134,7 @@ class Company:
         )
 
     def ask_decision(self, purpose: str, key_id: str) -> str:
-        """Request a quorum's decision on an archived key, and return the decision ID."""
+        """Start a vote of the recovery agents on an archived key, such as to ``destroy`` it; return the vote's ID."""
         signing = {
             "signing_key": f"{self._officer}.key",
             "signing_certificate": Path(f"{self._officer}.pem").read_text(),
@@ -136,14 +143,17 @@ class Company:
         return result["decision_id"]
 
     def read_status(self, **options: object) -> dict:
-        """Return the result of archive_status, with the rows of its report file by key ID in ``keys``."""
+        """Run the module archive_status, and return its result with each key's recoverability by key ID in ``keys``."""
         file = self.directory / "status.json"
         result = self.controller.run("archive_status", recovery_groups=self.groups(), dest=str(file), **options)
         rows = json.loads(file.read_text())["keys"]
         return {**result, "keys": {row["key_id"]: row for row in rows}}
 
     def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
-        """Return whether these agents can recover a host's key, byte for byte, on a new host from a copy of a vault."""
+        """Return whether these recovery agents can restore the key of the host ``name`` from a copy of a vault file.
+
+        The key is recovered on a new host, and must match the original byte for byte.
+        """
         scene = story.Scene(Path(tempfile.mkdtemp(dir=self.directory)))
         key_id = self.key_ids[name]
         scene.vault_path.parent.mkdir(mode=0o700)

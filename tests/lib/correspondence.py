@@ -98,13 +98,13 @@ class Office:
         return type_into([COMMAND, *arguments, "--dir", self.people / name], reply)
 
     def call(self, name: str) -> str:
-        """Return the code that a person would read out on the telephone to authenticate their letters."""
+        """Return the 48-digit code that a person reads out by telephone to authenticate their messages."""
         if name not in self.codes:
             self.codes[name] = re.findall(CODE, self.act(name, "check").text)[0]
         return self.codes[name]
 
     def converge(self) -> None:
-        """Repeat the playbook ``agents`` until it succeeds, and let the agents answer their letters after each run."""
+        """Repeat the playbook ``agents`` until it succeeds; in between, recovery agents do the tasks it sends."""
         for _round in range(12):
             done = self.play("agents")
             if done.returncode == 0:
@@ -120,7 +120,7 @@ class Office:
         raise AssertionError(self.runs[-1])
 
     def answer(self, name: str, path: str) -> None:
-        """Let an agent answer a letter, and move the replies to the officer's inbox.
+        """Let a recovery agent answer a letter (a task file), and move the replies to the playbook's inbox.
 
         Without a path, the agent answers the first letter that ``keyops-agent answer`` lists.
         """

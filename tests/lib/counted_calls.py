@@ -16,6 +16,7 @@ def count_calls(work: Callable[[], object]) -> int:
     counter = itertools.count()
 
     def count_call(_frame: object, event: str, _argument: object) -> None:
+        """Advance the counter on each function call, as a hook for ``sys.setprofile``."""
         if event == "call":
             next(counter)
 

@@ -39,7 +39,7 @@ class Round:
         return [self.host.folder / name for name in KEYS]
 
     def look(self) -> tuple[HostState, VaultFile]:
-        """Inspect the host and the vault, assert that they are consistent, and return both inspections."""
+        """Read the test host's files and the vault, assert that no key reported as archived is missing; return both."""
         host = inspect_host(self.host.folder)
         vault = inspect_vault(self.scene.vault_path)
         check_nothing_lost(host, vault)
@@ -68,7 +68,7 @@ class Round:
         return self.host.run("key_recovery", request_id=request_id, keys=keys)
 
     def look_up(self) -> list[dict]:
-        """Return the rows of key_archive_info for the keys."""
+        """Return what the module key_archive_info reports about each of the test host's archived keys."""
         with open_vault({"path": str(self.scene.vault_path)}, True) as vault:
             params = {"keys": [{"key_id": key_id} for key_id in self.key_ids]}
             params.update(key_owner=None, limit=None, after=None, request_id=None)
@@ -98,6 +98,7 @@ class Rounds:
     """A series of hosts. Most share one vault, so that it survives many crashes; every fifth gets a new vault."""
 
     def __init__(self, folder: Path, agents: list[story.Agent]) -> None:
+        """Prepare to create hosts for crash tests below ``folder``, with these recovery agents."""
         self.folder = folder
         self.agents = agents
         self.number = 0

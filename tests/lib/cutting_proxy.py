@@ -49,11 +49,16 @@ class Proxy:
         return self
 
     def __exit__(self, *_exception: object) -> None:
+        """Kill the proxy process."""
         self._process.kill()
         self._process.communicate()
 
     def cut(self, link: int, every: int) -> int:
-        """Lose the response to every n-th request on this link only, and return the count lost since the last call."""
+        """Make the proxy drop every n-th response on the listening port ``link`` only; ``every=0`` turns this off.
+
+        Returns:
+            The number of responses that were dropped since the last call.
+        """
         return self._tell("cut", link, every)
 
     def drop(self, target: int) -> None:
@@ -69,7 +74,7 @@ class Proxy:
         self._tell("isolate", target, pid)
 
     def free(self) -> None:
-        """Undo all calls of ``drop``, ``hold`` and ``isolate``."""
+        """Let the proxy forward traffic normally again to all blocked or delayed target ports and processes."""
         self._tell("free")
 
     def _tell(self, *command: object) -> int:
@@ -100,6 +105,7 @@ class Network:
     """
 
     def __init__(self) -> None:
+        """Start with a simulated network that has no faults and no connections."""
         self.link = 0
         self.every = 0
         self.requests = 0
@@ -111,7 +117,17 @@ class Network:
         self.changed = asyncio.Condition()
 
     async def obey(self, command: str, *numbers: int) -> int:
-        """Execute a command from ``Proxy``. Return the number of lost responses for ``cut``, and otherwise 0."""
+        """Apply a command for simulated network faults: ``cut``, ``drop``, ``hold``, ``isolate`` or ``free``.
+
+        They respectively lose responses, block a port, delay a port, delay a port and a process, and end all blocks
+        and delays.
+
+        Args:
+            numbers: The command's arguments: a port, then the interval for ``cut`` or a process ID for ``isolate``.
+
+        Returns:
+            For ``cut``, the number of responses that were lost since the last ``cut``; otherwise 0.
+        """
         answer = 0
         if command == "cut":
             answer = self.cuts
@@ -138,7 +154,7 @@ class Network:
         return answer
 
     def next_is_cut(self, link: int) -> bool:
-        """Count a request on this link, and return whether its response must be lost."""
+        """Count a request on the listening port ``link``, and return whether the proxy must drop its response."""
         if link != self.link or not self.every:
             return False
         self.requests += 1
@@ -157,6 +173,7 @@ class Connection:
     """
 
     def __init__(self, network: Network, link: int, target: int, port: int) -> None:
+        """Track a connection from the client's ``port`` through the proxy's port ``link`` to the port ``target``."""
         self._network = network
         self._link = link
         self.target = target
@@ -215,7 +232,7 @@ class Connection:
             await self._network.changed.wait_for(lambda: not self._is_held())
 
     def _is_held(self) -> bool:
-        """Return whether traffic must be delayed, because the target is held or the client process is isolated."""
+        """Return whether the test has told the proxy to delay this connection's target port or client process."""
         if self.target in self._network.held:
             return True
         if not self._network.isolated:
@@ -245,11 +262,17 @@ def _has_socket(pid: int, inode: str) -> bool:
 
 
 async def _serve(links: Mapping[str, Sequence[int]]) -> None:
-    """Run the proxies, and execute commands from standard input until it is closed."""
+    """Run TCP proxies, and execute fault injection commands from standard input until it is closed.
+
+    ``links`` maps each listening port to its target ports.
+    """
     network = Network()
 
     def acceptor(link: int, targets: Sequence[int]) -> Callable[..., Awaitable[None]]:
+        """Return the connection handler for the listening port ``link``, which forwards to one of the ``targets``."""
+
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            """Forward a new client connection to a random target port that is up and not blocked, or else close it."""
             usable = [port for port in targets if port not in network.dropped and _has_listener(port)]
             if usable:
                 port = writer.get_extra_info("peername")[1]

@@ -40,7 +40,7 @@ class Case:
     private: dict[str, bytes] = field(default_factory=dict, repr=False)
 
     def copied(self, folder: Path) -> Case:
-        """Return a copy of the case in another directory, which a test can change without affecting others."""
+        """Return a copy of the data recovery test setup in another directory, which a test can change freely."""
         shutil.copytree(self.scene.folder, folder)
         scene = story.Scene(folder, self.scene.agents)
         return Case(scene, scene.machine("worker"), dict(self.key_ids), dict(self.contents), dict(self.private))
@@ -56,7 +56,7 @@ class Case:
         return self.worker.folder / "case"
 
     def options(self) -> dict:
-        """Return the options of data_recovery for all encrypted files of the case."""
+        """Return the options with which the module data_recovery decrypts all of the test's encrypted files."""
         sources = []
         for name in self.contents:
             sources.append({"src": str(self.worker.folder / f"{name}.p7m"), "dest": str(self.folder / "files" / name)})
@@ -73,7 +73,7 @@ class Case:
             agent.approve(self.scene.vault_path, request_id, "alice")
 
     def recover(self, request_id: str, **options: object) -> dict:
-        """Run data_recovery on the recovery host; ``options`` override those of the case."""
+        """Run the module data_recovery to decrypt the test's files for a recovery request; ``options`` override."""
         merged = {**self.options(), **options}
         return self.worker.run("data_recovery", request_id=request_id, **merged)
 
@@ -90,7 +90,7 @@ class Case:
 
 
 def create_case(folder: Path, agents: list[story.Agent]) -> Case:
-    """Create a case: generate, certify and archive each generation of the owner's keys, then delete the key files."""
+    """Set up a data recovery test: generate, certify and archive three keys of one owner, then delete the key files."""
     scene = story.Scene(folder, agents)
     owner = scene.machine("owner")
     worker = scene.machine("worker")

@@ -29,7 +29,13 @@ _PEM_BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END
 
 
 def look(*directories: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
-    """Search directories with private_key_info and return its result. ``passphrases`` are plain strings here."""
+    """Search directories for private keys with the module private_key_info, and return its result.
+
+    Args:
+        state: The module's state directory.
+        keys: Keys to inspect in addition to those found.
+        options: Further search options. ``passphrases`` are plain strings here.
+    """
     options["passphrases"] = [{"passphrase": text} for text in options.get("passphrases", ())]
     search = {**_DEFAULTS, **options, "paths": [str(directory) for directory in directories]}
     params = {"keys": list(keys), "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}

@@ -86,7 +86,7 @@ def create_image(
 
 
 def _add_file(mount_point: Path, file: EfsFile) -> None:
-    """Write a file and its hard links to the mounted volume, encrypted if it has users or agents."""
+    """Write a file and its hard links to the mounted NTFS volume, EFS-encrypted if it has recipient certificates."""
     path = mount_point / file.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if file.users or file.agents:

@@ -78,7 +78,7 @@ def _load_decryptor(owner: Person, with_certificate: bool) -> Decryptor:
 
 
 def create_person(folder: Path, name: str, kind: str = "rsa") -> Person:
-    """Create a mail user with a new key and a self-signed certificate; ``kind`` is one of ``TYPES``."""
+    """Create a mail user with a new key and self-signed certificate; ``kind`` is rsa, p256, p384 or p521."""
     key = folder / f"{name}.key"
     certificate = folder / f"{name}.pem"
     if kind == "rsa":

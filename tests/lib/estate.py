@@ -47,7 +47,10 @@ class Estate:
         return {"authority": {"key": str(self.authority.key), "certificate": str(self.authority.certificate)}}
 
     def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
-        """Create a key and its certificate with openssl, and return their item of ``keyops_keys``."""
+        """Create a key and its certificate on the test host with openssl, and return the key's inventory entry.
+
+        ``extensions`` are X.509 extensions in openssl's syntax, and ``kind`` has the options of ``openssl genpkey``.
+        """
         path = self.host.folder / name
         csr = create_csr(path.parent, path.name, *extensions, subject="/CN=www", kind=kind)
         Path(f"{path}.key").chmod(0o600)
@@ -55,7 +58,7 @@ class Estate:
         return self.item(name)
 
     def item(self, name: str, **more: object) -> dict:
-        """Return the item of ``keyops_keys`` for the authentication key ``NAME.key``, with additional options."""
+        """Return the inventory entry for the authentication key ``NAME.key``, with the additional options ``more``."""
         path = self.host.folder / name
         csr = {"path": f"{self.host.folder}/{path.name}.csr", "subject": "CN=www"}
         return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": csr, **more}
@@ -68,7 +71,7 @@ class Estate:
         return self.certify(items)
 
     def archive(self, items: tuple | list) -> None:
-        """Archive the keys whose items call for archiving."""
+        """Archive the keys whose inventory entries call for archiving."""
         keys = key_options(items, "key_archive")
         if keys:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
@@ -83,19 +86,22 @@ class Estate:
         return self.host.run("key_certificate", keys=keys)
 
     def plan(self, *items: dict, **order: object) -> list[dict]:
-        """Return the rows of key_rotation_info for the keys; ``order`` has additional options of that module."""
+        """Return each key's rotation status from the module key_rotation_info; ``order`` has further module options."""
         keys = key_options(items, "key_rotation", self.issuer)
         return self.host.run("key_rotation_info", keys=keys, **order)["results"]
 
     def prepare(self, *items: dict, **order: object) -> None:
-        """Generate, archive and certify the successors of the keys that are due for rotation."""
+        """Generate, archive and certify a new key for each of these keys that is due for rotation.
+
+        ``order`` has further options of the module key_rotation_info, which decides what is due.
+        """
         keys = key_options(items, "key_rotation", self.issuer)
         successors = successor_keys(items, self.plan(*items, **order), keys)
         if successors:
             self.provision(*successors)
 
     def switch(self, *items: dict) -> list[str]:
-        """Replace the keys with their successors, mark the rotation as announced, and return the warnings."""
+        """Activate the new keys of a rotation, record that the services have loaded them, and return the warnings."""
         keys = key_options(items, "key_rotation", self.issuer)
         self.host.run("key_rotation", keys=keys)
         return self.host.run("key_rotation", keys=keys, state="announced")["warnings"]
@@ -107,12 +113,12 @@ class Estate:
         return self.switch(*items)
 
     def retire(self, *items: dict) -> None:
-        """Remove the predecessors of rotated keys without a waiting period."""
+        """Delete the old keys that a rotation of these keys has replaced, without a retention period."""
         rows = self.plan(*items, keep="0d")
         self.host.run("private_key", keys=retired_keys(rows, items))
 
     def serve(self, *items: dict, check_mode: bool = False, **options: object) -> FlowResult:
-        """Run the host side of key_services for the keys."""
+        """Run the module key_services, which updates certificate copies and reports the services to reload."""
         values = {"keys": key_options(items, "key_services", None, True), "state_dir": str(self.host.folder / "state")}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate({**values, **options})
         assert not validated.error_messages

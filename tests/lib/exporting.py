@@ -31,6 +31,7 @@ class Host:
     """A host's directories: ``folder`` for keys and certificates, ``out`` for exported files, and ``state``."""
 
     def __init__(self, folder: Path) -> None:
+        """Use ``folder`` as a test host's directory, and create its subdirectory for exported files."""
         self.folder = folder
         self.out = folder / "out"
         self.state = folder / "state"
@@ -70,7 +71,7 @@ class Host:
         return other
 
     def item(self, *names: str, dest: str = "a.p12", **options: object) -> dict:
-        """Return an item of the option ``exports`` for the named keys and their certificates."""
+        """Return an entry of key_export's option ``exports`` that writes these keys and certificates to ``dest``."""
         keys = []
         for name in names:
             stem = f"{self.folder}/{name}"
@@ -78,7 +79,10 @@ class Host:
         return {"dest": str(self.out / dest), "password": PASSWORD, "keys": keys, **options}
 
     def run(self, *items: dict, check: bool = False, step: str | None = "export", relay: object = None) -> FlowResult:
-        """Run a step of the host side of key_export for these items of ``exports``, and return its result."""
+        """Run one step of the module key_export on the test host for these entries of ``exports``; return its result.
+
+        ``check`` selects check mode, and ``relay`` is the data that the controller would send with the step.
+        """
         params = {"exports": list(items), "state_dir": str(self.state)}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate(params)
         assert not validated.error_messages, validated.error_messages

@@ -76,13 +76,17 @@ class Runs:
         self.check(batches, hosts)
 
     def run(self, fault: Fault, lasts: tuple[float, float]) -> list[Batch]:
-        """Archive with a fault injected at a random time, then check the outcomes and finish the failed batches.
+        """Archive keys while a server or network fault occurs at a random time, and return each batch's outcome.
+
+        Afterwards, compare the outcomes with the vault, and retry the failed batches.
 
         Args:
+            fault: Returns a context manager during which the fault lasts.
             lasts: The minimum and maximum duration of the fault in seconds.
         """
 
         def inject_fault() -> None:
+            """Wait for a random part of an archiving run, then cause the fault for a random duration."""
             time.sleep(random.uniform(0, self.usual * 0.8))
             with fault():
                 time.sleep(random.uniform(*lasts))
@@ -92,7 +96,10 @@ class Runs:
         return batches
 
     def check(self, batches: list[Batch], hosts: list[story.Machine]) -> None:
-        """Assert that the outcomes are true, that a retry finishes the rest, and that another call changes nothing."""
+        """Assert that the vault matches the reported outcome of each batch of archived keys.
+
+        Also assert that a retry archives the keys that failed, and that one more call changes nothing.
+        """
         self.batches += batches
         before = self.server.look()
         self._check_told(before)
@@ -124,9 +131,10 @@ class Runs:
         assert new <= failed_key_ids
 
     def _check_told(self, vault: VaultFile) -> None:
-        """Assert that the vault agrees with the reported outcome of every batch.
+        """Assert that the vault agrees with the reported outcome of every batch of archived keys.
 
-        A success has exactly one record per key and one event. A failure may leave one more, without a receipt.
+        A success has exactly one archive record per key and one log event. A failure may leave one more, of which the
+        host has no confirmation.
         """
         records = Counter(item["key_id"] for item in vault.records())
         events = Counter()
@@ -193,6 +201,7 @@ class Child:
     """A function that runs in a forked process and passes its return value back as JSON."""
 
     def __init__(self, work: Callable[[], object]) -> None:
+        """Start ``work`` in a forked process, which sends its return value back as JSON through a pipe."""
         self._reading, writing = os.pipe()
         self._pid = fork(lambda: os.write(writing, json.dumps(work()).encode()))
         os.close(writing)

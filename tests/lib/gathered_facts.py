@@ -32,7 +32,7 @@ _KEY_USAGE_PARAMETERS = (*_KEY_USAGE_PARAMETER_BY_NAME.values(), "crl_sign", "en
 
 
 def key_id_of(key: object) -> str:
-    """Return the key ID of a private key, certificate or CSR object."""
+    """Return the key ID (SHA-256 of the SubjectPublicKeyInfo) of a private key, certificate or CSR object."""
     return hashlib.sha256(spki(key)).hexdigest()
 
 
@@ -122,7 +122,7 @@ class Host:
     public_keys: dict = field(default_factory=dict)
 
     def key(self, path: str, key: object = None, **changed: object) -> str:
-        """Add the row of a key file, with the members in ``changed`` overridden, and return the key ID."""
+        """Add a key file to a fake result of private_key_info, and return the key ID; ``changed`` overrides fields."""
         key = key or new_key()
         row = {
             "key": path,
@@ -153,7 +153,7 @@ class Host:
     def certificate(
         self, path: str, key: object, usage: tuple[str, ...] | None = ("digitalSignature",), **more: object
     ) -> str:
-        """Add the row of a certificate file and return the key ID.
+        """Add a certificate file to the fake result of the module private_key_info, and return the key ID.
 
         The keyword ``made`` gives an existing certificate. Without it, one is issued with the other keywords.
         """
@@ -175,12 +175,12 @@ class Host:
         return key_id_of(key)
 
     def request(self, path: str, key: object, usage: tuple[str, ...] | None = None) -> str:
-        """Add the row of a CSR file and return the key ID."""
+        """Add a CSR file to the fake result of the module private_key_info, and return the key ID."""
         self.requests.append(self._row(path, key, usage, build_csr(key, usage)))
         return key_id_of(key)
 
     def _row(self, path: str, key: object, usage: tuple[str, ...] | None, signed: object) -> dict:
-        """Return the members that the rows of certificates and CSRs have in common."""
+        """Return the fields that private_key_info reports for both certificates and CSRs; ``signed`` is either one."""
         data = der(signed)
         return {
             "paths": [path],
@@ -195,7 +195,7 @@ class Host:
         }
 
     def result(self) -> dict:
-        """Return the rows in the form of a result of private_key_info."""
+        """Return the keys, certificates and CSRs added so far as a fake result of the module private_key_info."""
         return {
             "changed": False,
             "results": self.keys,

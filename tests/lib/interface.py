@@ -39,7 +39,7 @@ _TYPE_PARTS = ("param_type", "choices", "min", "max")
 
 
 def describe(checkout: Path) -> dict:
-    """Return the modules, plugins, roles, playbooks, variables, error classes and the agent's command line."""
+    """Describe a checkout's public interface: modules, plugins, roles, playbooks, variables, errors and CLI."""
     documented = _read_documentation(checkout)
     runtime = yaml.safe_load((checkout / "meta" / "runtime.yml").read_text())
     routing = runtime.get("plugin_routing", {}).get("modules", {})
@@ -83,6 +83,7 @@ def _read_documentation(checkout: Path) -> dict:
 
 
 def _describe_agent_command(checkout: Path) -> dict:
+    """Return the options, arguments and subcommands of the program ``keyops-agent`` in a checkout."""
     paths = [str(checkout / "agent"), str(checkout / ".build" / "collections")]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(paths)}
     dumped = subprocess.check_output([sys.executable, "-c", _DUMP_COMMAND], env=environment)
@@ -105,6 +106,7 @@ def describe_command(command: dict) -> dict:
 
 
 def _describe_parameter(parameter: dict) -> dict:
+    """Reduce click's description of a command line option or argument to the properties that affect a script."""
     described = {part: parameter[part] for part in _PARAMETER_PARTS if part in parameter}
     described["type"] = _describe_type(parameter["type"])
     if parameter["envvar"] is None:
@@ -115,6 +117,7 @@ def _describe_parameter(parameter: dict) -> dict:
 
 
 def _describe_type(value_type: dict) -> dict:
+    """Reduce click's description of a parameter type to its name, choices, limits and member types."""
     described = {part: value_type[part] for part in _TYPE_PARTS if part in value_type}
     for position, member in enumerate(value_type.get("types", []), start=1):
         described[str(position)] = _describe_type(member)
@@ -137,6 +140,7 @@ def _describe_role(entry: dict) -> dict:
 
 
 def _describe_options(options: dict) -> dict:
+    """Reduce the documentation of Ansible options to the properties that affect a play, by option name."""
     return {name: _describe_option(option) for name, option in sorted(options.items())}
 
 

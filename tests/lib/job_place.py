@@ -25,6 +25,11 @@ class ScheduledJob:
     def __init__(
         self, folder: Path, numbers: str = json.dumps(GOOD_STATISTICS), status: int = 0, **environment: str
     ) -> None:
+        """Write a scheduled job's files to ``folder``, with a shell script in place of ansible-playbook.
+
+        The script writes the JSON text ``numbers`` as the run's statistics, and exits with ``status``.
+        ``environment`` goes into the job's environment file.
+        """
         self.folder = folder
         for name in ("state/job", "log/job", "metrics"):
             (folder / name).mkdir(parents=True)

@@ -27,6 +27,7 @@ def run_in_child(work: Work, kill_after: float | None = None) -> tuple[bool, flo
     reading, writing = os.pipe()
 
     def begin_and_work() -> None:
+        """Tell the parent process through a pipe that the child has started, and then run ``work``."""
         os.write(writing, b".")
         work()
 
@@ -72,7 +73,10 @@ def die_after(number: int, work: Work, effects: Iterable[tuple[object, str]]) ->
     countdown = iter(range(number - 1, -1, -1))
 
     def count_calls(effect: Callable) -> Callable:
+        """Wrap a function so that its calls count towards the number after which the process kills itself."""
+
         def wrapped(*arguments: object, **options: object) -> object:
+            """Call the original function, and kill this process if that was the last call of the countdown."""
             result = effect(*arguments, **options)
             remaining = next(countdown)
             if remaining == 0:

@@ -27,6 +27,7 @@ def _build_file_writer(ending: str, pack: Callable[[bytes], bytes] = lambda mail
     """
 
     def write(path: Path, mails: Sequence[SampleMail]) -> None:
+        """Write each mail to its own numbered file below ``path``."""
         for number, mail in enumerate(mails):
             directory = path / folder.format(number % 7)
             directory.mkdir(parents=True, exist_ok=True)
@@ -36,11 +37,13 @@ def _build_file_writer(ending: str, pack: Callable[[bytes], bytes] = lambda mail
 
 
 def _write_mailbox(path: Path, mails: Sequence[SampleMail]) -> None:
+    """Write the mails to an mbox file."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"".join(b"From - Mon Jan  1 00:00:00 2024\n" + mail.content + b"\n" for mail in mails))
 
 
 def _write_irregular_mailbox(path: Path, mails: Sequence[SampleMail]) -> None:
+    """Write the mails to an mbox file with random irregularities, such as mixed line endings."""
     path.write_bytes(mail_forms.build_mailbox(mails))
 
 

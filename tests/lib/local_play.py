@@ -182,7 +182,7 @@ def build_recovery_tasks_for_items(
 
 
 def _build_approval_task(host: story.Machine, agent: story.Agent) -> dict:
-    """Return the task in which an agent approves the recovery request that is registered as ``asked``."""
+    """Return the Ansible task in which a recovery agent approves the key recovery request registered as ``asked``."""
     kinds = ["encryption", "signing"]
     if agent.wraps:
         kinds.append("wrapping")

@@ -28,7 +28,10 @@ _POST_QUANTUM_NAMES = ("pia", "quinn", "rosa", "sam")
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
-    """Return agents whose certificates outlast every waiting period, and create the officer's key."""
+    """Create test recovery agents with long-lived certificates, and return them by name.
+
+    Also create the signing key of the officer, the person who administers the agents.
+    """
     people = {}
     for name in (*_NAMES, *_POST_QUANTUM_NAMES):
         own = directory / name
@@ -50,6 +53,7 @@ class Clock:
     """A replacement for the collection's clock that changes only through ``advance``."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        """Replace the collection's clock with one that stands still, one day ahead of the real time."""
         # It starts ahead, so that certificates that the test creates later are already valid.
         self.now = times.now() + datetime.timedelta(days=1)
         monkeypatch.setattr(times, "now", lambda: self.now)
@@ -67,11 +71,15 @@ class Firm(company.Company):
     """
 
     def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
+        """Set up a test company whose recovery agents, taken from ``people``, can later be reported as lost.
+
+        With ``escrow``, the agents of an external notary form a second recovery group.
+        """
         super().__init__(directory, people, escrow)
         self.successors: dict[str, str] = {}
 
     def group(self, name: str) -> dict:
-        """Return one item of ``recovery_groups``."""
+        """Return the named recovery group as an entry of ``recovery_groups``, with lost agents and their successors."""
         group = super().group(name)
         if name == "office" and self.successors:
             group["lost"] += list(self.successors)
@@ -79,14 +87,14 @@ class Firm(company.Company):
         return group
 
     def lose(self, **successors: str) -> None:
-        """Report agents as lost in the inventory, and replace them."""
+        """Report recovery agents as lost in the inventory, and replace them; each keyword is ``lost=successor``."""
         for lost, successor in successors.items():
             self.replace("office", lost, successor)
         self.lost -= successors.keys()
         self.successors.update(successors)
 
     def put_back(self) -> None:
-        """Undo ``lose``."""
+        """Put the recovery agents who were reported as lost back into the inventory, in place of their successors."""
         for lost, successor in self.successors.items():
             self.replace("office", successor, lost)
         self.successors = {}
@@ -105,34 +113,37 @@ class Firm(company.Company):
             return vault.read(paths)
 
     def read_revisions(self, host: str = "mail1") -> list[Record]:
-        """Return the valid revisions of a host's key."""
+        """Return the valid revisions of the archive record of a host's key, oldest first."""
         key_id = self.key_ids[host]
         with self.open() as vault:
             return list(records.read_valid(vault, [key_id])[key_id])
 
     def count_shares(self, revision: Record) -> int:
-        """Return how many shares of a revision are stored, with or without the post-quantum layer."""
+        """Count the secret shares in the vault that belong to one revision of a key's archive record.
+
+        A share counts whether or not it has post-quantum encryption.
+        """
         with self.open() as vault:
             return len(stored_shares.find(vault, retired_revisions.list_share_paths([revision])))
 
     def count_first_shares(self, host: str = "mail1") -> int:
-        """Return how many shares of the first revision of a host's key are stored."""
+        """Count the secret shares in the vault that belong to the first revision of a host key's archive record."""
         return self.count_shares(self.read_revisions(host)[0])
 
     def list_events(self, action: str) -> list[dict]:
-        """Return the events of one action, from a log that verifies."""
+        """Assert that the vault's event log is intact, and return its events with this ``action``."""
         log = self.controller.run("lifecycle_log_info")
         assert log["valid"]
         return [event for event in log["events"] if event["action"] == action]
 
     def list_findings(self) -> set[str]:
-        """Return the IDs of the audit's findings, apart from the one about missing post-quantum layers."""
+        """Run the module fleet_audit, and return its finding IDs, except that for missing post-quantum encryption."""
         options = {"gathered": {}, "recovery_groups": self.groups(), "expiring_within": "1d", "weak_keys": "off"}
         audit = self.controller.run("fleet_audit", **options)["audit"]
         return {row["id"] for row in audit["findings"]} - {"KL036"}
 
     def sign_as_officer(self) -> dict[str, str]:
-        """Return the options with which the officer signs a decision."""
+        """Return the module options with the administrator's key and certificate for signing a request for a vote."""
         return {
             "signing_key": f"{self._officer}.key",
             "signing_certificate": Path(f"{self._officer}.pem").read_text(),
@@ -149,6 +160,7 @@ class Officer(Post):
     """
 
     def __init__(self, firm: Firm) -> None:
+        """Simulate the administrator who sends tasks to a test company's recovery agents; at first, all may reply."""
         super().__init__(firm)
         self.options: dict[str, object] = {}
         self.silent: set[str] = set()
@@ -156,14 +168,18 @@ class Officer(Post):
         self._spoken: list[str] = []
 
     def run(self, **options: object) -> dict:
-        """Run the module of the playbook agents once."""
+        """Run the module recovery_agents once, remember the authentication codes it shows, and return its result."""
         result = super().run(**{**self.options, **options})
         if result["codes"]:
             self._spoken = list(result["codes"].values())
         return result
 
     def reply(self, row: Mapping, *arguments: str) -> str:
-        """Have the addressee answer a letter, deliver the reply, and return what the agent saw."""
+        """Have a recovery agent answer a letter (a task file), deliver the reply, and return the output that they saw.
+
+        ``row`` is the letter's entry in the results of the module recovery_agents. ``arguments`` go to
+        ``keyops-agent answer``.
+        """
         answered = self.answer(row["files"], *arguments)
         # The officer may have several codes to read out.
         for code in self._spoken:
@@ -175,12 +191,15 @@ class Officer(Post):
         return answered.output
 
     def find_letter(self, name: str, step: str = "decide") -> dict:
-        """Run once, and return the row of an agent's letter."""
+        """Run the module recovery_agents, and return the result entry that asks the agent ``name`` to do ``step``."""
         (row,) = (row for row in self.run()["results"] if (row["agent"], row["step"]) == (name, step))
         return row
 
     def keep_letter(self, name: str) -> dict:
-        """Return the row of an agent's letter about a decision, with files that outlast later runs."""
+        """Run the module recovery_agents, and return the result entry that asks the agent ``name`` to vote.
+
+        The entry's files are copies, so that later runs do not remove them.
+        """
         row = self.find_letter(name)
         copies = []
         for path in map(Path, row["files"]):
@@ -190,7 +209,7 @@ class Officer(Post):
         return {**row, "files": copies}
 
     def settle(self) -> dict:
-        """Repeat the run while agents can answer letters, and return the last result."""
+        """Repeat the module recovery_agents and let agents do the tasks it sends, until none can; return its result."""
         for _round in range(20):
             result = self.run()
             absent = self.silent | self.firm.lost | self.firm.successors.keys()
@@ -203,7 +222,7 @@ class Officer(Post):
         raise AssertionError(result["lines"])
 
     def finish(self) -> dict:
-        """Exchange letters until no agent can answer, and assert that the vault then matches the inventory."""
+        """Let the recovery agents do all tasks that they can, and assert that the vault then matches the inventory."""
         result = self.settle()
         assert result["converged"], result["lines"]
         return result
@@ -215,7 +234,7 @@ def join_lines(lines: Iterable[str]) -> str:
 
 
 def list_commands(status: Mapping) -> list[list[str]]:
-    """Return the playbook and the arguments of each next step of a status, apart from the drill."""
+    """Return the playbook and arguments of each command that an archive status recommends, except recovery drills."""
     commands = []
     for step in status["next"]:
         argv = shlex.split(step["command"] or "")

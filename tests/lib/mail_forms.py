@@ -62,13 +62,14 @@ class MailGenerator:
     """A generator of mails that are encrypted to ``owner``, encrypted to another recipient, or unencrypted."""
 
     def __init__(self, owner: Person, stranger: Person) -> None:
+        """Encrypt a few mail bodies to ``owner`` and one to ``stranger``, for reuse in all generated mails."""
         secrets = [b"secret %d of the owner" % number for number in range(_BODY_COUNT)]
         self.own = [(secret, owner.encrypt(_build_text_entity(secret), "-aes-256-cbc")) for secret in secrets]
         self.foreign = stranger.encrypt(_build_text_entity(b"not for the owner"), "-aes-256-cbc")
         self._count = 0
 
     def write(self, kind: str = "") -> SampleMail:
-        """Return a new mail of this kind (see ``KINDS``), by default of a random kind."""
+        """Return a new test mail of a kind such as ``plain`` or ``encrypted``; by default of a random kind."""
         if not kind:
             kind = random.choice(KINDS)
         self._count += 1
@@ -119,6 +120,7 @@ def _build_tnef(message: bytes) -> bytes:
     """Return a TNEF entity (winmail.dat) with the CMS message as its attachment."""
 
     def attribute(level: int, name: int, data: bytes) -> bytes:
+        """Encode a TNEF attribute with its checksum; ``level`` is 1 for the message and 2 for an attachment."""
         return struct.pack("<BII", level, name, len(data)) + data + struct.pack("<H", sum(data) & 0xFFFF)
 
     parts = ((1, 0x78008, b"IPM.Note.SMIME\0"), (2, 0x69002, bytes(14)), (2, 0x6800F, message))

@@ -54,10 +54,12 @@ class Key:
 
     @property
     def key_id(self) -> str:
+        """The SHA-256 digest of the SubjectPublicKeyInfo, in hexadecimal."""
         return hashlib.sha256(self.public_key).hexdigest()
 
 
 def generate_key(bits: int = 2048) -> Key:
+    """Generate an RSA key, and return it in PEM together with its DER public key."""
     pem = generate_rsa_key(bits)
     return Key(pem, openssl("pkey", "-pubout", "-outform", "DER", stdin=pem))
 
@@ -101,7 +103,7 @@ class Archive:
         owner: str = "",
         password: str | None = None,
     ) -> Path:
-        """Write a PKCS#12 file, add its row to the list, and return its path.
+        """Write a PKCS#12 file, note its name, owner and password for the archive's CSV list, and return its path.
 
         Args:
             key: None for a file that contains only the certificate.
@@ -129,7 +131,7 @@ class Archive:
         return path
 
     def write_list(self) -> Path:
-        """Write the list next to the directory, in Excel's format "CSV UTF-8", and return its path."""
+        """Write a CSV file with each PKCS#12 file's name, owner and password, as Excel would, and return its path."""
         path = self.directory.with_name(f"{self.directory.name}.csv")
         path.touch(0o600)
         with path.open("w", newline="", encoding="utf-8-sig") as file:
@@ -147,9 +149,9 @@ class ExpectedRow:
 
 
 def fill_archive(archive: Archive, owners: int) -> dict[str, ExpectedRow]:
-    """Add two PKCS#12 files per owner, and return the expected report rows by file name.
+    """Add two PKCS#12 files per owner to a legacy archive, and return the expected import result by file name.
 
-    Of every twenty files, two have a dual-use key and one has a wrong password in the list.
+    Of every twenty files, two have a key that both signs and encrypts, and one has a wrong password in the CSV list.
     """
     expected = {}
     schemes = list(SCHEMES.values())
@@ -171,6 +173,7 @@ def fill_archive(archive: Archive, owners: int) -> dict[str, ExpectedRow]:
 
 
 def read_report(path: Path) -> list[dict[str, str]]:
+    """Return the rows of the CSV report that the import of a legacy key archive wrote."""
     with path.open(newline="", encoding="utf-8-sig") as file:
         return list(csv.DictReader(file))
 

@@ -86,7 +86,7 @@ class Cluster:
     """A cluster whose files are in the directory ``folder``. ``up`` creates it if it does not exist."""
 
     def __init__(self, folder: Path, count: int = 3, audit: Path | None = None, product: str = PRODUCT) -> None:
-        """Describe a cluster without starting it.
+        """Describe an OpenBao or HashiCorp Vault cluster of ``count`` nodes in ``folder``, without starting it.
 
         Args:
             audit: The file that every node's audit device writes. All nodes must use the same path, and so must a
@@ -112,6 +112,7 @@ class Cluster:
         return [Node(node["name"], node["port"], node["cluster_port"], self.folder / node["name"]) for node in known]
 
     def __enter__(self) -> Cluster:
+        """Start the cluster, and remove it again if that fails."""
         try:
             self.up(self._count)
         except BaseException:
@@ -120,6 +121,7 @@ class Cluster:
         return self
 
     def __exit__(self, *_exception: object) -> None:
+        """Kill all nodes and remove the cluster's directory."""
         self.down()
 
     def up(self, count: int = 3, running: int | None = None) -> None:
@@ -177,6 +179,7 @@ class Cluster:
         key = (self.folder / "unseal-key").read_text().strip()
 
         def done() -> bool:
+            """Send the unseal key once, and return whether the node is now unsealed."""
             self.call(node, "PUT", "sys/unseal", {"key": key})
             return self._is_unsealed(node)
 
@@ -195,6 +198,7 @@ class Cluster:
         leader: Node | None = None
 
         def has_leader() -> bool:
+            """Look up and remember the cluster's leader, and return whether there is one."""
             nonlocal leader
             leader = self.leader()
             return leader is not None
@@ -207,6 +211,7 @@ class Cluster:
         """Mount a new key-value engine of version 2, and wait until it accepts writes."""
 
         def ready() -> bool:
+            """Request the mount of the key-value engine, and return whether a test write succeeds."""
             # Repeat the mount request, because a leader that has just restarted may lose it.
             self.root("POST", f"sys/mounts/{name}", {"type": "kv", "options": {"version": "2"}})
             return "data" in self.root("POST", f"{name}/data/ready/1", {"data": {}})
@@ -221,6 +226,7 @@ class Cluster:
         response: dict = {}
 
         def create() -> bool:
+            """Request a token from the server, remember the response, and return whether it contains one."""
             response.update(self.root("POST", "auth/token/create", parameters))
             return "auth" in response
 
@@ -232,6 +238,7 @@ class Cluster:
         """Wait until every running node is unsealed and names a leader, and only the leader names itself."""
 
         def ready() -> bool:
+            """Return whether all running nodes are unsealed and name a leader, and exactly one names itself."""
             running = [node for node in self.nodes if node.pid is not None]
             answers = [self.call(node, "GET", "sys/leader") for node in running]
             return (
@@ -314,6 +321,7 @@ class Cluster:
 
     @cached_property
     def _context(self) -> ssl.SSLContext:
+        """The TLS client context that trusts the cluster's CA."""
         return ssl.create_default_context(cafile=str(self.ca_cert))
 
     def _make(self, count: int) -> None:
@@ -411,6 +419,7 @@ def free_ports(count: int) -> list[int]:
 
 
 def _reap(pid: int) -> None:
+    """Wait for a process to exit and collect its status, unless it is not a child of this process."""
     try:
         os.waitpid(pid, 0)
     except ChildProcessError:

@@ -25,6 +25,7 @@ class Server:
     """
 
     def __init__(self, cluster: Cluster, agents: Iterable[story.Agent]) -> None:
+        """Run the role vault on an OpenBao cluster, to create an AppRole per kind of task and per recovery agent."""
         self.ids = {agent.name: _read_agent_id(agent) for agent in agents}
         named = [{"name": name, "agent_id": agent_id} for name, agent_id in self.ids.items()]
         duties = ["archiver", "restorer", "auditor", "destroyer", "migrator"]
@@ -43,7 +44,10 @@ class Server:
         }
 
     def log_in(self, who: str) -> dict:
-        """Log in as the duty or agent with this name, and return the module option ``vault`` with the new token."""
+        """Log in to OpenBao, and return the module option ``vault`` with the new token.
+
+        ``who`` is a recovery agent's name, or a set of permissions such as ``archiver`` or ``auditor``.
+        """
         approle = f"keyops-agent-{self.ids[who]}" if who in self.ids else f"keyops-{who}"
         return {**self._common, "token": log_in(self._cluster, approle)}
 
@@ -53,12 +57,13 @@ class Server:
             return vault_facts.read_vault(vault, ()).unlayered
 
     def list_plain(self) -> frozenset[str]:
-        """Return the paths of the shares without a post-quantum layer, and of the statements that contain any."""
+        """Return the vault paths of key shares without ML-KEM encryption, and of signed messages that contain any."""
         with open_vault(self.log_in("auditor"), True) as vault:
             return vault.exists(vault.list("shares/")) | share_statements.read(vault, with_layer=False).keys()
 
 
 def _read_agent_id(agent: story.Agent) -> str:
+    """Return a recovery agent's ID: the SHA-256 digest of the public key in their encryption certificate."""
     public = story.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
     return story.canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
 

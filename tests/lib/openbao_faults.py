@@ -35,6 +35,7 @@ class FaultyCluster(Cluster):
     """
 
     def __init__(self, folder: Path) -> None:
+        """Describe a three-node OpenBao cluster for fault injection in ``folder``, without starting it."""
         super().__init__(folder, 3, audit=folder.resolve() / "audit")
         self._relays: dict[str, int] = {}
         self._balancer = free_ports(1)[0]
@@ -50,7 +51,7 @@ class FaultyCluster(Cluster):
 
     @property
     def network(self) -> Proxy:
-        """The running proxies."""
+        """The handle of the TCP proxies that carry the cluster's traffic and can delay or drop it."""
         assert self.proxy
         return self.proxy
 
@@ -87,6 +88,7 @@ class FaultyCluster(Cluster):
         return sum(server["voter"] for server in answer["data"]["config"]["servers"])
 
     def down(self) -> None:
+        """Kill all nodes, unmount their file systems, stop the proxies, and remove the cluster's directory."""
         for node in self.nodes:
             self.kill(node)
             if self._has_small_disks:
@@ -221,6 +223,7 @@ class FaultyCluster(Cluster):
 
 
 def _get_mount_point(node: Node) -> Path:
+    """Return a node's Raft storage directory, on which its own small file system is mounted."""
     return node.folder / "raft"
 
 

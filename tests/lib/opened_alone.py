@@ -58,7 +58,12 @@ def _decrypt_agent_keys(openssl: str, agent: Path, directory: Path) -> None:
 
 
 def _parse_newest_revisions(listed: str, owner: str) -> dict[str, tuple[int, dict[str, str]]]:
-    """Parse the vault listing; return, by key ID, the newest revision and its first group's share indexes by agent."""
+    """Parse the listing of archived keys that the manual recovery instructions print, for the keys of one owner.
+
+    Returns:
+        By key ID, the newest revision number of the key's archive record, and the index of each agent's secret share
+        in the first recovery group.
+    """
     newest: dict[str, tuple[int, dict[str, str]]] = {}
     for entry in listed.split("\n\n"):
         row = dict(re.findall(r"^ *(\w+) = (.*)$", entry, re.MULTILINE))

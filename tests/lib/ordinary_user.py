@@ -17,11 +17,12 @@ _UNREADABLE = re.compile(r"(/etc/ssh/\S+|/\S+/\.ssh/authorized_keys2?): [Nn]ot l
 
 
 def _is_about_unreadable_ssh_file(report: str) -> bool:
+    """Return whether a warning says that permission to read an SSH file was denied; always False for root."""
     return os.geteuid() != 0 and _UNREADABLE.search(report) is not None
 
 
 def drop_unreadable_ssh_files(reports: list[str]) -> list[str]:
-    """Return the warnings, or the entries of ``not_looked_at``, that are not about unreadable SSH files."""
+    """Return the warnings about skipped files, except those about SSH files that a non-root user cannot read."""
     return [report for report in reports if not _is_about_unreadable_ssh_file(report)]
 
 

@@ -104,6 +104,7 @@ class _File:
 
     @property
     def form(self) -> _Layout:
+        """The binary layout (field sizes and offsets) of this version of the Outlook file format."""
         return _LAYOUTS[self.version]
 
     def add_data(self, data: bytes) -> int:
@@ -149,7 +150,10 @@ class _File:
         return block_id
 
     def add_tree(self, kind: int, rows: list[tuple[int, bytes]]) -> tuple[int, int]:
-        """Store a B-tree of sorted (key, entry) rows, and return the ID and offset of its root page."""
+        """Store a B-tree of sorted (key, entry) rows in the PST file, and return the ID and offset of its root page.
+
+        ``kind`` is the page type: 0x80 for the block B-tree, or 0x81 for the node B-tree.
+        """
         level = 0
         while True:
             row_size = len(rows[0][1])
@@ -243,6 +247,7 @@ def _build_header(file: _File, trees: tuple[int, ...]) -> bytes:
 
 
 def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
+    """Store a mail and its attachments in the PST file, as the node ``number`` below the node ``folder``."""
     nodes = []
     for index, (name, kind, content) in enumerate(mail.attachments, start=1):
         properties = {
@@ -272,6 +277,7 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
 
 
 def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
+    """Store a PST node, such as a folder, with the ID ``number``; ``properties`` maps (property ID, type) to values."""
     data_block, subnode_block = _store_node_blocks(file, properties, [])
     file.nodes.append((number, data_block, subnode_block, parent))
 

@@ -55,7 +55,7 @@ class HostState:
 
 
 def inspect_host(folder: Path) -> HostState:
-    """Read a host's keys, receipts and recovery requests.
+    """Read a test host's keys, archive receipts (its notes that a key is archived) and pending recovery requests.
 
     Assert that each file is complete, that key and state files have mode 0600, and that the only hidden files are
     the collection's temporary files.
@@ -92,7 +92,7 @@ class VaultFile:
     objects: dict[str, bytes] = field(default_factory=dict)
 
     def below(self, folder: str) -> dict[str, bytes]:
-        """Return the objects under a prefix, which is given without the trailing slash."""
+        """Return the content of the vault's objects below the path ``folder`` (without a trailing slash), by path."""
         return {path: content for path, content in self.objects.items() if path.startswith(folder + "/")}
 
     def records(self) -> list[dict]:
@@ -104,7 +104,7 @@ class VaultFile:
         return [json.loads(content) for _path, content in sorted(self.below("events").items())]
 
     def orphans(self) -> list[str]:
-        """Return the paths of the sealed keys and shares that no record refers to."""
+        """Return the vault paths of the encrypted keys and secret shares that no archive record refers to."""
         referenced = set()
         for record in self.records():
             referenced.add(f"sealed/{record['sealed_key']}")
@@ -130,7 +130,11 @@ def inspect_vault(path: Path) -> VaultFile:
 
 
 def check_vault(vault: VaultFile) -> VaultFile:
-    """Assert that the records are complete and have no gaps and that the event log is intact; return ``vault``."""
+    """Assert that a vault's content is consistent, and return ``vault``.
+
+    Each archive record's encrypted key and secret shares exist, each key's records are numbered without gaps, and the
+    hash chain of the event log is intact.
+    """
     numbers: dict[str, list[int]] = {}
     for item in vault.records():
         _check_record(vault, item)
@@ -142,7 +146,7 @@ def check_vault(vault: VaultFile) -> VaultFile:
 
 
 def _list_share_paths(record: dict) -> set[str]:
-    """Return the vault paths of the shares that a record refers to."""
+    """Return the vault paths of the recovery agents' secret shares that a key's archive record refers to."""
     paths = set()
     for group in record["groups"]:
         for agent in group["agents"]:
@@ -151,7 +155,10 @@ def _list_share_paths(record: dict) -> set[str]:
 
 
 def _check_record(vault: VaultFile, item: dict) -> None:
-    """Assert that a record's sealed key and shares exist and match their digests; otherwise the key would be lost."""
+    """Assert that the encrypted key and secret shares of the archive record ``item`` exist and match their digests.
+
+    Otherwise, the archived key would be lost.
+    """
     names = _list_share_paths(item) | {f"sealed/{item['sealed_key']}"}
     for name in names:
         assert name in vault.objects, f"record {item['key_id'][:16]}.../{item['number']} names {name}, which is lost"
@@ -169,7 +176,10 @@ def _check_chain(vault: VaultFile) -> None:
 
 
 def check_nothing_lost(host: HostState, vault: VaultFile) -> None:
-    """Assert that the vault has the record of every receipt, and the event that the receipt names as event log head."""
+    """Assert that the vault has every key that the host's receipt files report as archived.
+
+    The log event that was the latest when a receipt was written must also still exist, unchanged.
+    """
     recorded = {(item["key_id"], item["sealed_key"]) for item in vault.records()}
     for key, receipt in host.receipts.items():
         assert (key, receipt["sealed_key"]) in recorded, f"the receipt of {key[:16]}... has no record"

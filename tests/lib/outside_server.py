@@ -24,6 +24,7 @@ class OutsideServer:
     """An independent reader of one key-value engine. Objects never change, so each is read once and then cached."""
 
     def __init__(self, cluster: Cluster, mount: str) -> None:
+        """Prepare to read the key-value engine ``mount`` of an OpenBao cluster, with an empty cache."""
         self._cluster = cluster
         self.mount = mount
         self._known: dict[str, bytes] = {}
@@ -35,7 +36,7 @@ class OutsideServer:
         return known
 
     def look(self) -> VaultFile:
-        """Return all objects, and assert that they are consistent and that no cached object has disappeared."""
+        """Return all objects of the vault server; assert that they are consistent and that none seen before is gone."""
         self._cluster.wait_ready()
         leader = self._cluster.leader()
         assert leader, "there is no leader"
@@ -61,6 +62,7 @@ class _Reader:
     """An HTTPS client for a key-value engine, with one connection per thread."""
 
     def __init__(self, url: str, cluster: Cluster, mount: str) -> None:
+        """Prepare to read the key-value engine ``mount`` at ``url``, with the cluster's root token and CA."""
         self._netloc = urlsplit(url).netloc
         self._mount = mount
         self._token = cluster.root_token
@@ -87,6 +89,7 @@ class _Reader:
         answers: list[tuple[int, dict]] = []
 
         def ask() -> bool:
+            """Send the HTTP request once, record the response, and return whether it is final (status 200 or 404)."""
             self._own.connection.request(method, f"/v1/{self._mount}/{path}", headers={"X-Vault-Token": self._token})
             response = self._own.connection.getresponse()
             answers.append((response.status, json.loads(response.read())))

@@ -27,6 +27,7 @@ class Shell:
     """A bash process with its own pseudo-terminal. ``transcript`` is all of its output so far."""
 
     def __init__(self, directory: Path, environment: dict[str, str]) -> None:
+        """Start bash in ``directory``, with its own pseudo-terminal and a trap that counts failed commands."""
         self.transcript = ""
         self._passphrase = secrets.token_hex(12)
         self._terminal, inner = pty.openpty()
@@ -46,6 +47,7 @@ class Shell:
         self.run("trap 'failed=$((failed + 1))' ERR")
 
     def close(self) -> None:
+        """Close the shell's input and terminal, and wait for it to exit."""
         os.close(self._commands)
         os.close(self._terminal)
         self._process.wait(timeout=_TIMEOUT)

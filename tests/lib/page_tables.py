@@ -77,7 +77,7 @@ def _get_error_category(cls: type) -> str:
 
 
 def render_key_options() -> str:
-    """Return the table of the options of an item of keyops_keys."""
+    """Return the Markdown table of the options that a key can have in the inventory variable ``keyops_keys``."""
     rows = []
     for name, option in key_schema.OPTIONS.items():
         consumers = ", ".join(f"`{module}`" for module in option.consumers)
@@ -213,6 +213,7 @@ def _render_cell(text: str) -> str:
 
 
 def _render_table(header: list[str], rows: Iterable[list[str]]) -> str:
+    """Return a Markdown table with this header and these rows of cells."""
     lines = [f"| {' | '.join(cells)} |\n" for cells in (header, *rows)]
     lines.insert(1, "|---" * len(header) + "|\n")
     return "".join(lines)

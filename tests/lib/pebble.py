@@ -48,9 +48,11 @@ class Pebble:
 
     @property
     def log(self) -> str:
+        """The text of the ACME server's log."""
         return (self.folder / "pebble.log").read_text()
 
     def count_orders(self) -> int:
+        """Return the number of ACME orders that the server has created, according to its log."""
         return self.log.count("Added order")
 
     def add_name(self, name: str, address: str) -> None:

@@ -56,7 +56,7 @@ POLICY = {
 
 
 def run_command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
-    """Run a command in the environment of the audit's test fleet, and return the result without checking it."""
+    """Run a command with the SSH hosts of the audit tests selected, and return the result without checking it."""
     prerequisites.require(*prerequisites.FLEET)
     extra_environment = options.pop("env", {})
     environment = {**os.environ, "KEYOPS_FLEET": "audit", **extra_environment}
@@ -78,9 +78,11 @@ class HostFiles:
     content: io.BytesIO = field(default_factory=io.BytesIO)
 
     def __post_init__(self) -> None:
+        """Open an empty tar archive in memory."""
         self._tar = tarfile.TarFile(fileobj=self.content, mode="w")
 
     def add(self, path: str, content: bytes, mode: int = 0o600, uid: int = 0) -> None:
+        """Add a file with this content, mode and owner to the tar archive for the test host."""
         entry = tarfile.TarInfo(path.lstrip("/"))
         entry.size = len(content)
         entry.mode = mode
@@ -142,6 +144,7 @@ class PlantedFleet:
         return json.loads((self.folder / "audits" / "audit.json").read_text())
 
     def list_findings(self) -> list[tuple[str, str, str]]:
+        """Return the ID, host and location of each finding of the latest audit, sorted."""
         return sorted((row["id"], row["host"], row["place"]) for row in self.outcome["findings"])
 
     def play(self, playbook: str, **variables: object) -> subprocess.CompletedProcess:
@@ -154,7 +157,7 @@ class PlantedFleet:
 
 
 def plant(folder: Path) -> PlantedFleet:
-    """Start the fleet, and create the defects on its hosts and in the vault."""
+    """Start three SSH test hosts, and create deliberate defects on them and in the vault for an audit to find."""
     up = run_command(CHECKOUT / "tests/fleet/up", 3)
     assert up.returncode == 0, up.stderr.decode()
     world = PlantedFleet(folder)
@@ -176,12 +179,15 @@ def plant(folder: Path) -> PlantedFleet:
 
 
 def _expect(world: PlantedFleet, kind: str, host: str, location: str) -> None:
-    """Add a finding that the audit must report."""
+    """Note that the audit must report a finding with the ID ``kind`` (such as KL001) for this host and location."""
     world.expected.append((kind, host, location))
 
 
 def _plant_files(world: PlantedFleet, hosts: dict[str, HostFiles], anchor: object) -> None:
-    """Add key and certificate files that cause findings; ``anchor`` is the private key of the trusted CA."""
+    """Add defective keys and certificates to the test hosts' files, and note the audit findings that they must cause.
+
+    ``anchor`` is the private key of the trusted CA.
+    """
     first, second, third = hosts.values()
     new = made.new_key
     shared = new()
@@ -226,7 +232,10 @@ def _plant_files(world: PlantedFleet, hosts: dict[str, HostFiles], anchor: objec
 
 
 def _plant_signing(world: PlantedFleet, files: HostFiles, anchor: object) -> None:
-    """Add a key with a CA-issued signing certificate. ``_plant_vault`` later adds an archive record for it."""
+    """Add a key with a signing certificate to a test host's files, and expect the audit to report it as archived.
+
+    ``anchor`` is the private key of the issuing CA. The key's archive record is added later, by ``_plant_vault``.
+    """
     key = made.new_key()
     world.ids["signs"] = made.key_id_of(key)
     world.keys["signs"] = key
@@ -279,7 +288,7 @@ def _write_inventory(world: PlantedFleet, agent: story.Agent, anchor: object) ->
 
 
 def _archive_with_modules(world: PlantedFleet) -> None:
-    """Generate and archive one key with the collection's modules. ``_plant_vault`` later freezes it."""
+    """Generate and archive one key on a test host with a real playbook, and note its key ID in ``world``."""
     world.vault_path.parent.mkdir(mode=0o700)
     tasks = [
         {"keyops.lifecycle.private_key": {"keys": "{{ keyops_keys[2:] }}", "vault": "{{ keyops_vault }}"}},
@@ -346,7 +355,11 @@ def _add_group(world: PlantedFleet, host: str, agents: tuple[RecordedAgent, ...]
 
 
 def _plant_vault(world: PlantedFleet, vault: object, hosts: dict[str, HostFiles]) -> None:
-    """Create the defects that involve the vault: expired agents, an incomplete record, a freeze and a stray receipt."""
+    """Create defects in the vault for the audit to find, and note the expected findings in ``world``.
+
+    They include expired recovery agents, an archive record without its encrypted key, a key that is blocked from
+    recovery, and a host's archive receipt for a key that the vault lacks.
+    """
     agents = (_build_agent("old-ann", -30), _build_agent("old-ben", 10), _build_agent("cleo", 300))
     _add_group(world, "host3", agents)
     signing_key = world.keys["signs"]
@@ -389,7 +402,11 @@ def _plant_vault(world: PlantedFleet, vault: object, hosts: dict[str, HostFiles]
 
 
 def _plant_objects(world: PlantedFleet, vault: object, key_id: str) -> None:
-    """Store an orphaned sealed key, a revision after a gap, an invalid record and an invalid event."""
+    """Store defective objects in the vault, and note the audit findings that they must cause.
+
+    They are an encrypted key without a record, an invalid log event, and two archive records for ``key_id``: one
+    invalid, and one after a gap in the numbering.
+    """
     orphan = paths.sealed_key("0" * 64)
     junk = "events/somebody"
     vault.create({orphan: b"orphan", paths.record(key_id, 7): b"beyond", paths.record(key_id, 2): b"junk", junk: b"x"})

@@ -33,6 +33,7 @@ class Post:
     """
 
     def __init__(self, firm: company.Company) -> None:
+        """Set up the inbox, outbox and reply directory for messages to and from a test company's recovery agents."""
         self.firm = firm
         self.extra = {}
         self.codes = {}
@@ -44,7 +45,10 @@ class Post:
         self.desk.mkdir(exist_ok=True)
 
     def run(self, **options) -> dict:
-        """Run the module recovery_agents once, remember the officer's authentication code, and return the result."""
+        """Run the module recovery_agents once, which writes task files for the agents, and return its result.
+
+        The code that authenticates these files is remembered, so that simulated agents can enter it.
+        """
         groups = []
         for group in self.firm.groups():
             extra = self.extra if group["name"] == "office" else {}
@@ -58,7 +62,11 @@ class Post:
         return result
 
     def call(self, caller: str) -> str:
-        """Return a person's authentication code: from ``codes``, or else of the current or former agent so named."""
+        """Return the code that a person would read out by telephone to authenticate their messages.
+
+        A code that was remembered for ``caller`` is preferred. Otherwise, it is computed from the keys of the current
+        or former recovery agent of that name.
+        """
         people = [self.firm.people[name] for name in (*self.firm.list_present(), *self.firm.people)]
         code = self.codes.get(caller)
         if code:
@@ -67,12 +75,17 @@ class Post:
         return code_of(agent)
 
     def answer(self, files, *arguments, as_agent=None):
-        """Answer a letter as its addressee or ``as_agent``; return click's result, with the files in ``replies``."""
+        """Run ``keyops-agent answer`` on a letter (task files for a recovery agent), as its addressee or ``as_agent``.
+
+        Returns:
+            click's result, with the paths of the reply files in the attribute ``replies``.
+        """
         own = [self.firm.people[as_agent]] if as_agent else self.firm.people.values()
         output = self.desk / str(len(self.said))
         output.mkdir()
 
         def ask(question, is_secret=False):
+            """Stand in for the prompt "Code from NAME": print it, and return that person's authentication code."""
             dialogue.print_lines(f"{question}:")
             return self.call(question.removeprefix("Code from "))
 
@@ -88,22 +101,24 @@ class Post:
         return result
 
     def deliver(self, replies: list[Path]) -> None:
-        """Copy reply files into the officer's inbox."""
+        """Copy recovery agents' reply files into the inbox that the module recovery_agents reads."""
         for path in replies:
             shutil.copy(path, self.inbox / f"{path.parent.name}-{path.name}")
 
     def answer_all(self, result: dict) -> None:
-        """Answer every letter in a result of ``run``, and deliver the replies."""
+        """Let the agents do every task that a result of the module recovery_agents lists, and deliver their replies."""
         for row in result["results"]:
             answered = self.answer(row["files"])
             assert answered.exit_code == 0, answered.output
             self.deliver(answered.replies)
 
     def converge(self, until: str | None = None) -> list[str]:
-        """Exchange letters until the vault matches the inventory, or until a letter requests the step ``until``.
+        """Repeat the module recovery_agents and let the agents do their tasks, until the vault matches the inventory.
+
+        Stop earlier if an agent is asked to do the step ``until``.
 
         Returns:
-            For each round, its letters as ``agent:step``, separated by spaces.
+            For each round, its tasks as ``agent:step``, separated by spaces.
         """
         rounds = []
         while True:
@@ -115,6 +130,6 @@ class Post:
             self.answer_all(result)
 
     def letter_for(self, name: str) -> list[str]:
-        """Run the module once, and return the files of the only letter to an agent."""
+        """Run the module recovery_agents once, and return the files of the only task that it has for this agent."""
         (row,) = (row for row in self.run()["results"] if row["agent"] == name)
         return row["files"]

@@ -104,10 +104,12 @@ def is_installed(item: str) -> bool:
 
 
 def _are_installed(items: Iterable[str]) -> bool:
+    """Return whether all these programs are on the PATH or, if given as absolute paths, exist."""
     return all(is_installed(item) for item in items)
 
 
 def _succeeds(*command: str) -> bool:
+    """Run a command, and return whether its program exists and exits with status 0."""
     program = shutil.which(command[0], path=_PATH)
     if program is None:
         return False
@@ -157,7 +159,10 @@ _OTHER_PREREQUISITES = {
 
 
 def look_up(name: str) -> Prerequisite:
-    """Return a prerequisite: a Debian package, ``python-VERSION``, ``openssl-VERSION``, or one of the others."""
+    """Return the description, remedy and detection function of something that tests need on the machine.
+
+    ``name`` is a Debian package, ``python-VERSION``, ``openssl-VERSION``, or a name such as ``root``.
+    """
     if name in PACKAGES:
         items = PACKAGES[name]
         return Prerequisite(", ".join(items), f"apt-get install {name}", partial(_are_installed, items))
@@ -176,6 +181,7 @@ def look_up(name: str) -> Prerequisite:
 
 @cache
 def is_available(name: str) -> bool:
+    """Return whether this machine has the named test prerequisite, such as a Debian package or ``root``."""
     return look_up(name).detect()
 
 
@@ -212,7 +218,10 @@ def record_left_out(kind: str, name: str, reason: str) -> None:
 
 
 def summarize_left_out(records: Iterable[str]) -> str:
-    """Group the lines of the KEYOPS_LEFT_OUT file by reason. A test that several stages skipped counts once."""
+    """Return a report of the skipped tests and test stages, grouped by reason.
+
+    Each record is a line with kind, name and reason, separated by tabs. A test that several stages skipped counts once.
+    """
     stages: dict[str, list[str]] = defaultdict(list)
     test_files: dict[str, Counter[str]] = defaultdict(Counter)
     for record in sorted(set(records)):

@@ -20,6 +20,7 @@ _SHELLS = ("bash", "sh", "/bin/sh")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    """Register the marker ``needs``, and arrange to skip tests that try to start a program that is not installed."""
     config.addinivalue_line("markers", "needs(*names): prerequisites from tests/lib/prerequisites.py")
     missing_programs = {}
     for package, items in prerequisites.PACKAGES.items():
@@ -46,6 +47,7 @@ def _require_started_program(missing_programs: dict[str, str], event: str, argum
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip a test if the machine lacks a prerequisite that its ``needs`` markers name."""
     for marker in item.iter_markers("needs"):
         prerequisites.require(*marker.args)
 

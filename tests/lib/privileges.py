@@ -90,6 +90,7 @@ class PermissionTester:
     """A client that attempts operations on the first node of a cluster, to find out which are allowed."""
 
     def __init__(self, cluster: Cluster, mount: str) -> None:
+        """Prepare to test permissions on the key-value engine ``mount`` of a test OpenBao cluster."""
         self._cluster = cluster
         self.mount = mount
         self.root = Login("root", cluster.root_token)
@@ -129,7 +130,7 @@ class PermissionTester:
         return Login(name, done.output)
 
     def verb(self, login: Login, verb: str, folder: str, existing: str, own: str) -> bool:
-        """Attempt one operation of ``VERBS``, and return whether the server allows it.
+        """Attempt the operation ``verb``, such as ``read`` or ``destroy``, and return whether OpenBao allows it.
 
         Args:
             folder: The vault prefix of the object.
@@ -172,7 +173,9 @@ class PermissionTester:
             return False
 
     def cells(self, login: Login, letters: Mapping[str, Iterable[str]], existing: str) -> dict[str, str]:
-        """Attempt operations, and return the letters (see ``VERBS``) of the allowed ones for each vault prefix.
+        """Attempt operations on OpenBao as ``login``, and return the allowed ones for each path prefix.
+
+        Each operation is written as one letter, such as C for create and R for read (see ``VERBS``).
 
         Args:
             letters: The letters of the operations to attempt below each prefix.
@@ -184,6 +187,7 @@ class PermissionTester:
                 attempts.append((prefix, letter))
 
         def is_allowed(attempt: tuple[str, str]) -> bool:
+            """Try an operation, given as a path prefix and a letter code, and return whether OpenBao allows it."""
             prefix, letter = attempt
             own = f"{prefix}{login.name}"
             return self.verb(login, VERBS[letter], prefix, prefix + existing, own)
@@ -198,9 +202,10 @@ class PermissionTester:
         return cells
 
     def capabilities(self, login: Login, folders: Iterable[str], existing: str) -> dict[str, str]:
-        """Return the letters (see ``VERBS``) of the operations that sys/capabilities reports for each vault prefix.
+        """Return the operations that OpenBao's sys/capabilities grants to ``login`` below each prefix in ``folders``.
 
-        Every endpoint that the secrets engine has for the object ``existing`` is queried.
+        Each operation is written as one letter, such as C for create and R for read (see ``VERBS``). Every endpoint
+        that the secrets engine has for the object ``existing`` is queried.
         """
         endpoints = ("data", "metadata", "destroy", "delete", "undelete", "subkeys", "detailed-metadata")
         paths = {}

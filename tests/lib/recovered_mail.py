@@ -32,7 +32,12 @@ from leak_hunt.needles import Secret
 
 
 def verify_recovered_content(evidence: Path, sealed: Path) -> None:
-    """Assert that every message and file equals its plaintext, and that undecryptable messages are still encrypted."""
+    """Assert that every recovered mail and file equals its plaintext, and that undecryptable mails stay encrypted.
+
+    Args:
+        evidence: The directory with the expected plaintexts, in ``expected.json``.
+        sealed: The output directory of the data recovery.
+    """
     known = json.loads((evidence / "expected.json").read_text())
     expected = known["expected"]
     failing = known["failing"]
@@ -60,13 +65,13 @@ def verify_recovered_content(evidence: Path, sealed: Path) -> None:
 
 
 def read_maildir(sealed: Path) -> Iterator[bytes]:
-    """Yield the messages of the recovered Maildir."""
+    """Yield the messages of the Maildir in ``sealed``, the output directory of a data recovery."""
     for path in sorted(sealed.glob("maildir/*/*")):
         yield path.read_bytes()
 
 
 def read_mbox(sealed: Path) -> Iterator[bytes]:
-    """Yield the messages of the recovered mbox file, with the quoting of "From " lines removed."""
+    """Yield the messages of the mbox file in the output directory ``sealed``, with "From " lines unquoted."""
     for mail in re.split(rb"(?:^|\n)From .*\n", (sealed / "archive.mbox").read_bytes())[1:]:
         yield re.sub(rb"(?m)^>(>*From )", rb"\1", mail)
 

@@ -44,6 +44,7 @@ PASSWORD = "a long password for a test"
 
 @functools.cache
 def _create_agents(directory: Path) -> dict[str, story.Agent]:
+    """Create five test recovery agents in a directory, only once per directory, and return them by name."""
     names = ("anna", "ben", "carl", "dora", "emil")
     return {name: story.make_agent(directory, name, "EC:P-256", wrapping="RSA:2048") for name in names}
 
@@ -69,6 +70,7 @@ class Site:
     """
 
     def __init__(self, directory: Path) -> None:
+        """Set up a test host without keys in ``directory``, with a vault, three recovery agents and a CA."""
         self.directory = directory
         self.firm = company.Company(directory, _create_agents(directory.parent / "removal-agents"))
         self.ca = _create_ca(directory.parent / "removal-ca")
@@ -81,7 +83,7 @@ class Site:
         self.token: token_scene.Host | None = None
 
     def declare(self, name: str = "mail", usage: str = "key_agreement", **options: object) -> dict:
-        """Add an item to ``keys``, and return it."""
+        """Add a key to the test host's inventory, in a file or on its token, and return the key's entry."""
         location = self.token.key(name) if self.token else {"key": str(self.key_dir / f"{name}.key")}
         self.keys.append({**location, "usage": usage, "algorithm": "ec-p256", **options})
         return self.keys[-1]
@@ -126,11 +128,11 @@ class Site:
         return path
 
     def lose_quorum(self) -> None:
-        """Report two of the three agents as lost in the inventory."""
+        """Report two of the three recovery agents as lost in the inventory, so that too few remain to recover keys."""
         self.firm.lost = {"anna", "ben"}
 
     def replace_quorum(self) -> None:
-        """Replace two of the three agents in the inventory, without a handover."""
+        """Replace two of the three recovery agents in the inventory, without transferring their key shares."""
         self.firm.lost = set()
         self.firm.replace("office", "anna", "dora")
         self.firm.replace("office", "ben", "emil")
@@ -144,33 +146,36 @@ class Site:
         shutil.copy(backup, self.firm.path)
 
     def roll_back(self) -> None:
-        """Roll the vault back by one event that the controller has seen and that does not concern this host."""
+        """Simulate a vault rollback: back it up, log an event for another host, and restore the backup.
+
+        The controller has seen the event that is lost.
+        """
         backup = self.back_up()
         self.firm.scene.generate(self.firm.scene.machine("other"), usage="signature")
         self.restore(backup)
 
     def generate(self, **options: object) -> str:
-        """Run only the module private_key, and return the ID of the last key."""
+        """Generate the inventory's keys with the module private_key, without archiving them; return the last key ID."""
         result = self.host.run("private_key", keys=key_options(self.keys, "private_key"), **options)
         return result["results"][-1]["key_id"]
 
     def remove_alone(self, **options: object) -> dict:
-        """Run private_key with ``state: absent`` and without recovery groups."""
+        """Try to delete the inventory's keys with the module private_key alone, without naming any recovery agents."""
         items = [{**item, "state": "absent"} for item in key_options(self.keys, "private_key")]
         return self.host.run("private_key", keys=items, **options)
 
     def provision(self, **options: object) -> dict:
-        """Run the task of the role provision."""
+        """Generate and archive the inventory's keys as the role provision does, and return the module's result."""
         lists = {"generate": key_options(self.keys, "private_key"), "archive": key_options(self.keys, "key_archive")}
         return self.host.run("provisioned_keys", predecessors=True, **lists, **self._archiving(), **options)
 
     def archive(self, **options: object) -> dict:
-        """Run the task of the role archive."""
+        """Archive the inventory's keys as the role archive does, and return the module's result."""
         keys = key_options(self.keys, "key_archive")
         return self.host.run("key_archive", keys=keys, predecessors=True, **self._archiving(), **options)
 
     def rotate(self, key_id: str, **changed: object) -> str:
-        """Rotate one key as the role does, and return its successor's ID."""
+        """Rotate one key as the role rotate does, and return the new key's ID; ``changed`` overrides its options."""
         rotated = key_options(self.keys, "key_rotation")
         rows = self.host.run("key_rotation_info", keys=rotated, key_ids=[key_id])["results"]
         successor_items = [{**item, **changed} for item in successor_keys(self.keys, rows, rotated)]
@@ -188,7 +193,7 @@ class Site:
         return successor["key_id"]
 
     def end_retention(self) -> list[str]:
-        """Run the role rotate with keyops_rotate_keep=0d, and return its warnings."""
+        """Delete the old keys of past rotations now, as the role rotate would, and return the warnings."""
         rotated = key_options(self.keys, "key_rotation")
         groups = self.firm.groups()
         plan = self.host.run("key_rotation_info", keys=rotated, keep="0d", ahead="0d", recovery_groups=groups)
@@ -197,13 +202,13 @@ class Site:
         return plan["warnings"]
 
     def export(self, item: dict) -> tuple[list[dict], list[dict]]:
-        """Export a key to a PKCS#12 file, and return keyops_exports and the results."""
+        """Export an inventory entry's key to a PKCS#12 file; return key_export's option ``exports`` and results."""
         exported = {name: item[name] for name in ("key", "certificate") if name in item}
         exports = [{"dest": str(self.directory / "owner.p12"), "password": PASSWORD, "keys": [exported]}]
         return exports, self.host.run("key_export", exports=exports, key_owner="owner")["results"]
 
     def remove_delivered(self, exports: list[dict], rows: list[dict]) -> None:
-        """Run the last task of the role deliver."""
+        """Delete exported keys from the host as the role deliver does; ``rows`` are the results of key_export."""
         self.host.run("private_key", keys=delivered_keys(exports, rows, self.keys), recovery_groups=self.firm.groups())
 
     def search(self) -> dict:
@@ -218,12 +223,17 @@ class Site:
         return json.loads(json.dumps({**found.extra, "results": found.results, "not_looked_at": not_looked_at}))
 
     def compromise(self, **options: object) -> dict:
-        """Run key_compromise on the controller."""
+        """Report keys as stolen with the module key_compromise, which bans them, and return its result."""
         common = {"reason": "stolen", "recovery_groups": self.firm.groups()}
         return self.firm.controller.run("key_compromise", **common, **options)
 
     def retire(self, until: str = "finish", is_gone: bool = False, **options: object) -> dict:
-        """Run the tasks of the playbook retire_host up to a stage, and return the last result of host_retirement."""
+        """Decommission the test host as the playbook retire_host does, and return the last result of host_retirement.
+
+        Args:
+            until: The last stage to run: ``check``, ``revoke``, ``record``, ``remove`` or ``finish``.
+            is_gone: Whether the host no longer exists, so that it is not searched for keys.
+        """
         stages = STAGES[: STAGES.index(until) + 1]
         groups = self.firm.groups()
         waived = [item["key"] for item in self.keys if item.get("destroy_unarchived")]
@@ -291,7 +301,7 @@ class Site:
         return {"key_owner": "owner", "recovery_groups": self.firm.groups()}
 
     def _revoke(self, text: str) -> dict:
-        """Add a PEM certificate's serial number to ``revoked``, and return the row that reports the revocation."""
+        """Simulate revoking a PEM certificate: note its serial number, and return its digest and its new state."""
         serial = x509.load_pem_x509_certificate(text.encode()).serial_number
         if serial not in self.revoked:
             self.revoked.append(serial)

@@ -47,9 +47,9 @@ _KEY_USAGE_BITS = {
 
 
 def build_fleet_facts(hosts: int, keys: int, seed: int = 1) -> dict:
-    """Return fake audit facts for ``hosts`` hosts with ``keys`` keys in total, most of which have no finding.
+    """Return fake results of the module private_key_info by host name, for ``hosts`` hosts and ``keys`` keys in total.
 
-    No real keys are generated, so that this is fast.
+    Most keys would pass an audit. No real keys are generated, so that this is fast.
     """
     rng = random.Random(seed)
     names = ["mail", "web", "db", "build", "vpn", "ldap", "app", "proxy"]
@@ -61,7 +61,7 @@ def build_fleet_facts(hosts: int, keys: int, seed: int = 1) -> dict:
 
 
 def _add_random_key(host: fake_facts.Host, number: int, rng: random.Random) -> None:
-    """Add the facts of a random key, and usually of a certificate for it, to a host."""
+    """Add a random fake key, and usually a certificate for it, to a host's result of the module private_key_info."""
     usage = rng.choices(list(_ALGORITHMS), (4, 8, 5, 3, 1))[0]
     algorithm = rng.choice(_ALGORITHMS[usage])
     public_key = _build_fake_public_key(algorithm, rng.getrandbits(256))
@@ -123,7 +123,10 @@ def _encode_public_key_pem(public_key: bytes) -> str:
 
 
 def build_outcome_and_history(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dict, list[dict]]:
-    """Return an audit outcome, and a history whose last entry is the summary of that outcome."""
+    """Return a sample audit result for this many hosts and keys, and summaries of past audits that end with its own.
+
+    With ``hostile``, some paths and certificate subjects contain HTML and script injection strings.
+    """
     fleet = build_fleet_facts(hosts, keys)
     if hostile:
         _insert_hostile_strings(next(iter(fleet.values())))
@@ -157,7 +160,7 @@ def build_outcome_and_history(hosts: int = 8, keys: int = 120, hostile: bool = T
 
 
 def _insert_hostile_strings(result: dict) -> None:
-    """Put the ``HOSTILE`` strings into the paths and subjects of a host's first keys and certificates."""
+    """Put HTML and script injection strings into the paths and subjects of a host's first keys and certificates."""
     for number, text in enumerate(HOSTILE):
         result["results"][number]["key"] = f"/srv/{text}.key"
         result["certificates"][number]["subject"] = f"CN={text}"

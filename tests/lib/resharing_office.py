@@ -26,6 +26,7 @@ class Office:
     """
 
     def __init__(self, folder):
+        """Archive one key from each of two hosts, recoverable by 3 of 5 agents, and delete the first host's files."""
         self.scene = story.create_scene(folder, agents=5)
         self.gone = self.scene.machine("gone")
         self.live = self.scene.machine("live")
@@ -41,11 +42,17 @@ class Office:
         return [story.make_agent(self.scene.folder / "agents", name, "EC:P-256") for name in names]
 
     def group(self, agents, threshold):
-        """Return an item of ``recovery_groups`` for the group ``office``."""
+        """Return the recovery group ``office``, with these agents and this threshold, for ``recovery_groups``."""
         return {"name": "office", "threshold": threshold, "agents": [agent.option() for agent in agents]}
 
     def reshare(self, old, new, threshold, prover=None):
-        """Run all steps of a resharing and return the result of the last. The last old agent is the recipient."""
+        """Let the ``old`` recovery agents create new secret shares for the ``new`` agents, with a new threshold.
+
+        The last old agent computes the shares, and ``prover`` (by default the last new agent) verifies them.
+
+        Returns:
+            The result of the final step, the module handover_completion.
+        """
         group = self.group(new, threshold)
         prover = prover or new[-1]
         for agent in old:
@@ -56,7 +63,7 @@ class Office:
         return self.complete(group)
 
     def complete(self, group, check_mode=False, **options):
-        """Run handover_completion for a recovery group on the controller."""
+        """Run the module handover_completion, which finalizes the change of a recovery group's agents or threshold."""
         options = {"group": group["name"], "recovery_groups": [group], **options}
         return self.scene.machine("controller").run("handover_completion", check_mode, **options)
 

@@ -56,6 +56,7 @@ class RotationHost:
     announced: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
+        """Generate, certify and archive the test host's original keys, and remember their content and key IDs."""
         self._make(self.items())
         for item in self.items():
             if "request" in item:
@@ -66,7 +67,7 @@ class RotationHost:
             self.made[name] = (path.read_bytes(), key_id(path))
 
     def items(self, ending: str = "") -> list[dict]:
-        """Return the items of ``keyops_keys``, or those of the successors if ``ending`` is ``.next``."""
+        """Return the inventory entries of the host's keys, or with ``ending=".next"`` those of their replacements."""
         items = []
         for name, (usage, algorithm) in KEYS.items():
             path = self.host.folder / name
@@ -89,12 +90,15 @@ class RotationHost:
         )
 
     def plan(self, **options: object) -> dict:
-        """Return the result rows of key_rotation_info by key name."""
+        """Return each key's rotation status from the module key_rotation_info, by key name."""
         answer = self.host.run("key_rotation_info", keys=self._rotation_keys(), **options)
         return dict(zip(KEYS, answer["results"]))
 
     def rotate(self, **order: object) -> bool:
-        """Run the steps of the role rotate in the role's order, and return whether any key was switched."""
+        """Rotate keys with the steps of the role rotate, and return whether any key was replaced.
+
+        ``order`` has the options of key_rotation_info that select the keys. By default, all original keys are selected.
+        """
         plan = self.plan(**(order or self.asked()))
         pending_states = ("due", "waiting", "ready")
         successors = [item for item in self.items(".next") if plan[self._name(item)]["state"] in pending_states]
@@ -204,11 +208,11 @@ class RotationHost:
         return items
 
     def _name(self, item: dict) -> str:
-        """Return the name that an item's key has in ``KEYS``."""
+        """Return the short name of an inventory entry's key: its file name without suffixes, such as ``mail``."""
         return Path(item["key"]).name.split(".")[0]
 
     def _make(self, items: list[dict]) -> None:
-        """Generate the items' keys, archive the encryption keys, and create the CSRs."""
+        """Generate the keys of these inventory entries, archive the encryption keys, and create the CSRs."""
         keys = [{"key": item["key"], "usage": item["usage"], "algorithm": item["algorithm"]} for item in items]
         self.host.run("private_key", keys=keys)
         self._archive(items)
@@ -216,7 +220,7 @@ class RotationHost:
         self.host.run("csr", keys=csr_items)
 
     def _archive(self, items: list[dict]) -> None:
-        """Archive the encryption keys among the items. A successor is recorded with its final path."""
+        """Archive the encryption keys among these inventory entries. Paths are recorded without ``.next``."""
         paths = [item["key"] for item in items if item["usage"] == "key_agreement"]
         keys = [{"key": path, "place": path.removesuffix(".next")} for path in paths]
         if keys:

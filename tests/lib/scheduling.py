@@ -44,6 +44,7 @@ class ScheduleController:
     vault_passphrase_name: str = "LOG_KEY_PASSPHRASE"
 
     def __post_init__(self) -> None:
+        """Create what scheduled jobs need: directories, a secrets file, a failure script and a log signing key."""
         prerequisites.require("root")
         for name in ("cron.d", "units"):
             (self.folder / name).mkdir()
@@ -83,7 +84,7 @@ class ScheduleController:
         return path
 
     def job(self, name: str, inventory: Path, **options: object) -> dict:
-        """Return an item of ``keyops_schedule_jobs``. The job runs once a year unless the options override that."""
+        """Return a job definition for the role schedule. The job runs once a year unless the options override that."""
         lines = subprocess.run([WITH_ENV, "env"], capture_output=True, text=True, check=True).stdout.splitlines()
         environment = {}
         for line in lines:

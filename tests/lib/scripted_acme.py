@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 
 
 def run_module(name: str, check_mode: bool = False, **options: object) -> dict:
-    """Run one of the ACME modules in this process."""
+    """Run the collection's ACME module ``name`` in this process, and return its result."""
     action = importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.action.{name}").ActionModule
     validated = ArgumentSpecValidator(action.argument_spec).validate(options)
     assert not validated.error_messages
@@ -75,7 +75,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def start_scripted_server(folder: Path) -> Iterator[Script]:
-    """Run the server with its TLS files in the new directory ``folder``, and yield its script, which is still empty."""
+    """Run a fake ACME server with TLS files in the new directory ``folder``; yield its empty script of responses."""
     folder.mkdir()
     with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:
         server.socket = generate_tls(folder).wrap_socket(server.socket, server_side=True)

@@ -50,6 +50,10 @@ class Sender:
     """
 
     def __init__(self, folder: Path, recipients: list[Path]) -> None:
+        """Create keys and certificates in ``folder`` for a mail sender and for an unrelated recipient.
+
+        ``recipients`` are the certificates to which mails are encrypted in turn.
+        """
         self.recipients = recipients
         self.key = folder / "sender.key"
         self.certificate = folder / "sender.pem"
@@ -123,7 +127,13 @@ def create_efs_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
 
 
 def create_mail_and_files(certificates: Path, folder: Path, count: int, volume: str = "") -> dict:
-    """Create the mail, the CMS files and the optional NTFS image, and return the content of ``expected.json``."""
+    """Create ``count`` encrypted mails and some CMS files in ``folder``, for the certificates in a directory.
+
+    If ``volume`` is given, also create an NTFS image of that name with EFS files.
+
+    Returns:
+        The plaintexts and the numbers of the undecryptable mails, which are also written to ``expected.json``.
+    """
     for name in ("mail/maildir/cur", "mail/maildir/new", "mail/maildir/tmp", "files", "sender"):
         (folder / name).mkdir(parents=True)
     recipients = sorted(certificates.glob("*.pem"))

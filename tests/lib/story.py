@@ -49,7 +49,7 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
 @functools.cache
 def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
-    """Return a module's argument spec and the ``run`` functions of its host side and its controller side."""
+    """Return a module's argument spec, and the functions that implement it on the host and on the controller."""
     definition = importlib.import_module(f"{_PLUGINS}.modules.{module}")
     controller = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
     flow = "key_rotation" if module == "key_rotation_info" else module
@@ -62,12 +62,12 @@ def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResu
 
 @functools.cache
 def _is_guarded(module: str) -> bool:
-    """Return whether the module's action compares the vault with the host's receipts."""
+    """Return whether a module's action plugin checks that the vault is the one in which the host archived its keys."""
     return "vault_guard = VaultGuard" in (_COLLECTION / f"plugins/action/{module}.py").read_text()
 
 
 def run_flow(module: str, **options: object) -> FlowResult:
-    """Run the host side of a module that takes no vault."""
+    """Run an Ansible module that needs no vault in this process, without its action plugin, and return its result."""
     spec = importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
     flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{module}")
     validated = ArgumentSpecValidator(spec).validate(options)
@@ -123,6 +123,13 @@ class Machine:
         policy = params.pop("policy", None)
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
+            """Simulate the controller's call of one step of the module on the host, and return the host's reply.
+
+            Args:
+                relay: The data that the controller sends with the step. It passes through JSON, as in Ansible.
+                predicting: Whether to force check mode.
+                changed: Module options to override.
+            """
             if step == _vault_match.STEP:  # unwrapped here, so that the hooks see the step itself
                 heads = _vault_match.list_unmatched_heads(params.get("state_dir"), relay["archives"])
                 if heads or relay["wrapped"] is None:
@@ -192,7 +199,7 @@ class Machine:
                 vault.close()
 
     def _step(self, flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult:
-        """Run one host-side step: in this process, or in a separate one if the machine has tokens."""
+        """Run a module's host code ``flow`` on a task: in this process, or in a new one if the machine has tokens."""
         if self.store is None:
             return flow(task)
         answer = self.store.step(flow.__module__, [task.params, task.check_mode, task.step, task.relay])
@@ -210,7 +217,7 @@ class Agent:
     card: tokens.Store | None = None
 
     def option(self) -> dict:
-        """Return the agent's entry for the option ``recovery_groups``."""
+        """Return the recovery agent's name and certificates, as listed in the module option ``recovery_groups``."""
         entry = {
             "name": self.name,
             "encryption_certificate": (self.folder / "encryption.pem").read_text(),
@@ -250,7 +257,7 @@ class Agent:
         return machine.run("recovery_approval", **options)
 
     def lift(self, vault_path: Path, key_id: str, freeze_id: str, **more: object) -> dict:
-        """Approve the unfreezing of an archived key on the agent's machine."""
+        """As this recovery agent, approve lifting the block ``freeze_id`` that prevents an archived key's recovery."""
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         options: dict = {"key_id": key_id, "freeze_id": freeze_id, "reason": "a test", "agent": self.name, **more}
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
@@ -258,36 +265,45 @@ class Agent:
         return machine.run("freeze_lift", **options)
 
     def hand_over(self, vault_path: Path, successor: Agent, **more: object) -> dict:
-        """Hand over all of the agent's shares to a successor, on the agent's machine."""
+        """As a departing recovery agent, pass all secret shares of archived keys on to a successor."""
         return self._run("share_handover", vault_path, successor=successor.option(), **more)
 
     def take_over(self, vault_path: Path, predecessor: Agent, **more: object) -> dict:
-        """Take over the shares of a departing agent."""
+        """As a new recovery agent, accept the secret shares that the departing agent ``predecessor`` has passed on."""
         return self._run("share_takeover", vault_path, predecessor=predecessor.name, **more)
 
     def decide(self, vault_path: Path, decision_id: str, **more: object) -> dict:
-        """Approve a quorum decision (a destruction or the release of a hold) on the agent's machine."""
+        """As this recovery agent, approve a vote, such as on destroying archived keys or releasing a legal hold."""
         machine = Machine(self.name, self.folder, vault_path, store=self.card)
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
         own = {"agent": self.name, "signing_key": self._place("signing"), **pin}
         return machine.run("decision_approval", decision_id=decision_id, **own, **more)
 
     def repair(self, vault_path: Path, lost: Agent, recipient: Agent, successor: Agent, **more: object) -> dict:
-        """Contribute to rebuilding a lost agent's shares for a successor, on this agent's machine."""
+        """As this recovery agent, help to rebuild the secret shares of the agent ``lost`` for ``successor``.
+
+        ``recipient`` is the agent who collects the contributions and reconstructs the shares.
+        """
         people = {"lost": lost.name, "recipient": recipient.name, "successor": successor.option()}
         return self._run("share_repair", vault_path, **people, **more)
 
     def reshare(self, vault_path: Path, group: dict, recipient: Agent, prover: Agent, **more: object) -> dict:
-        """Contribute to resharing for new agents or a new threshold. ``group`` is the new ``recovery_groups`` item."""
+        """As this recovery agent, help to create new secret shares for other agents or another threshold.
+
+        Args:
+            group: The new definition of the recovery group, as in ``recovery_groups``.
+            recipient: The agent who collects the contributions and creates the new shares.
+            prover: The agent of the new group who verifies them.
+        """
         people = {"recipient": recipient.name, "prover": prover.name, "new_group": group}
         return self._run("share_repair", vault_path, **people, **more)
 
     def take_new_share(self, vault_path: Path, group: str = "office", **more: object) -> dict:
-        """Take over the agent's new shares after the recovery group was reshared."""
+        """As this recovery agent, accept the new secret shares created when the group's agents or threshold changed."""
         return self._run("share_takeover", vault_path, group=group, **more)
 
     def prove(self, vault_path: Path, **more: object) -> dict:
-        """Prove that the agent can still decrypt their shares."""
+        """As this recovery agent, prove the ability to still decrypt their secret shares of the archived keys."""
         return self._run("agent_proof", vault_path, **more)
 
     def _run(self, module: str, vault_path: Path, **more: object) -> dict:
@@ -325,7 +341,10 @@ class Agent:
 def make_agent(
     folder: Path, name: str, algorithm: str = "RSA:3072", signing: str = "EC:P-256", wrapping: str | None = None
 ) -> Agent:
-    """Create a recovery agent with new keys and self-signed certificates."""
+    """Create a test recovery agent with new keys and self-signed certificates in ``folder/name``.
+
+    ``algorithm``, ``signing`` and ``wrapping`` are the types of the encryption, signing and optional wrapping key.
+    """
     folder = folder / name
     folder.mkdir(parents=True, mode=0o700)
     encryption_usage = "keyEncipherment" if algorithm.startswith("RSA") else "keyAgreement"
@@ -338,7 +357,10 @@ def make_agent(
 
 
 def build_signing_entry(private_key: object, **changed: object) -> SigningKey:
-    """Build the signing register's entry for a private key object of cryptography. ``changed`` overrides fields."""
+    """Build a private key's entry for the vault's list of signing keys, which must never be archived.
+
+    ``private_key`` is a key object of cryptography, and ``changed`` overrides fields.
+    """
     public_key = private_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
@@ -375,7 +397,7 @@ class Scene:
         return Machine(name, self.folder / name, self.vault_path)
 
     def groups(self, threshold: int = 2) -> list[dict]:
-        """Return the value of the option ``recovery_groups``."""
+        """Return the option ``recovery_groups``: one group of all test agents, of whom ``threshold`` are needed."""
         return [{"name": "office", "threshold": threshold, "agents": [agent.option() for agent in self.agents]}]
 
     def generate(
@@ -401,7 +423,7 @@ class Scene:
         return {"signing_key": str(key), "signing_certificate": str(certificate)}
 
     def ask(self, host: Machine, key_ids: list[str], owner: str | None = None, **options: object) -> str:
-        """Create a recovery request and return its ID."""
+        """Create a host's request to recover these archived keys of ``owner`` (by default the host); return its ID."""
         options = {"key_owner": owner or host.name, "reason": "a test", **self.requester(host), **options}
         keys = [{"key_id": key_id} for key_id in key_ids]
         return host.run("recovery_request", keys=keys, **options)["request_id"]

@@ -55,7 +55,11 @@ class TokenHost:
         return dict(validated.validated_parameters)
 
     def run(self, *items: dict, check: bool = False, step: str | None = None, relay: object = None) -> dict:
-        """Run the host side of private_key, and return its result or its error's class and message."""
+        """Run the module private_key for these keys, and return its result or its error's class and message.
+
+        ``check`` selects check mode. ``step`` names a step of the module, and ``relay`` is the data that the
+        controller would send with it.
+        """
         return self.store.call("private_key", check, step, relay, **self.params(*items))
 
     def csr(self, *items: dict, check: bool = False) -> dict:
@@ -63,7 +67,7 @@ class TokenHost:
         return self.store.call("csr", check, **self.params(*items, module=csr))
 
     def archived(self, row: dict) -> None:
-        """Write a receipt for the key in a result row, as if the key had been archived."""
+        """Write the receipt file that tells a host that a key is archived; ``row`` is the key's module result."""
         receipt = Receipt(row["key_id"], row["usage"], SEALED_KEY_DIGEST, 1, "ef" * 32)
         _receipts.write_receipts(str(self.state), [receipt])
 

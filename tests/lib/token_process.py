@@ -46,7 +46,10 @@ class ProcessResult:
 
 
 def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -> ProcessResult:
-    """Run Python code in a separate process, with the given standard input and environment."""
+    """Run Python code in a separate process, with the given standard input and environment.
+
+    ``prefix`` is a command to put in front of the interpreter, such as ``nsenter``, and may be empty.
+    """
     # The process ID keeps a forked test process from using its parent's server.
     server_key = (os.getpid(), threading.get_ident(), *prefix)
     server = _servers.get(server_key)

@@ -78,6 +78,7 @@ class Host:
     """A machine with SoftHSM tokens that share their PINs, or with the single token of NSS."""
 
     def __init__(self, scene: story.Scene, name: str, names: tuple[str, ...], nss: bool = False) -> None:
+        """Create a test host with a SoftHSM token for each label in ``names``, or with ``nss`` an NSS database."""
         self.machine = scene.machine(name)
         directory = self.machine.folder / "hsm"
         self.store = tokens.nss(directory) if nss else tokens.softhsm(directory)
@@ -103,7 +104,7 @@ class Host:
         assert self.store.run(["softhsm2-util", "--delete-token", "--token", name]).returncode == 0
 
     def key(self, label: str | None, token: str = "ops", **more: object) -> dict:
-        """Return an item of the option ``keys`` with the PKCS#11 URI and the PIN of a key."""
+        """Return an entry for a module's option ``keys``, with the PKCS#11 URI and PIN of the key with this label."""
         parts = {"object": label} if label else {}
         return {"key": self.store.uri(quote(token), **parts), "pin": self.pin, **more}
 
@@ -209,10 +210,11 @@ def archive_as_another_token(
 ) -> bytes:
     """Archive a new key as a token with the given wrapping mechanism would, and return its DER public key.
 
-    The collection seals and stores the key. The token is simulated, because no available token wraps in this way.
+    The collection's own code builds and stores the archive. The token is simulated, because no available token wraps
+    in this way.
 
     Args:
-        instead_of: The public key of another P-256 key. The new record then is a forged revision for that key.
+        instead_of: The public key of another P-256 key. The result is then a forged archive record for that key.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     session_key = os.urandom(32)

@@ -91,15 +91,19 @@ class Store:
     def call(
         self, flow: str, check: bool = False, step: str | None = None, relay: object = None, **params: object
     ) -> dict:
-        """Run the host side of the module ``flow``, and return its result or its error's class and message."""
+        """Run the Ansible module ``flow`` with these tokens, and return its result or its error's class and message.
+
+        ``check`` selects check mode. ``step`` names a step of the module, and ``relay`` is the data that the
+        controller would send with it.
+        """
         return self.python(_CHILD, module=f"_tasks.{flow}", params=params, check=check, step=step, relay=relay)
 
     def step(self, flow: str, task: list) -> dict:
-        """Run one host-side step, and return the fields of its FlowResult or its error's class and message.
+        """Run one step of a module in a new process with these tokens; return its result or error class and message.
 
         Args:
             flow: The full name of the Python module that implements the step.
-            task: The fields of the HostTask, in order.
+            task: The module's options, the check mode flag, the step's name, and the data from the controller.
         """
         return self.python(_STEP, flow=flow, task=task)
 
@@ -128,11 +132,12 @@ class Store:
                 process.kill()
 
     def _environment(self) -> dict[str, str]:
+        """Return the environment for a child process, with the PKCS#11 library's variables and this Python path."""
         paths = os.pathsep.join(path for path in sys.path if path)
         return {**os.environ, **self.environment, "PYTHONPATH": paths}
 
     def run(self, command: list[str], stdin: str = "") -> subprocess.CompletedProcess[str]:
-        """Run a command in the library's environment."""
+        """Run a command with the environment and namespaces in which the PKCS#11 library finds these test tokens."""
         return subprocess.run(
             [*self.prefix, *command],
             input=stdin,
@@ -201,9 +206,13 @@ def opencryptoki(folder: Path) -> Iterator[Store]:
 
 
 def _stop_slot_daemon(enter: list[str]) -> None:
-    """Kill ``pkcsslotd`` and wait until it exits. It is the only process of that name in its PID namespace."""
+    """Kill openCryptoki's ``pkcsslotd`` and wait until it exits.
+
+    ``enter`` is the nsenter command for its PID namespace, in which it is the only process of that name.
+    """
 
     def has_exited() -> bool:
+        """Return whether ``pkcsslotd`` no longer runs in the test's PID namespace."""
         result = subprocess.run([*enter, "pgrep", "-x", "pkcsslotd"], stdout=subprocess.DEVNULL, check=False)
         return result.returncode == 1
 

@@ -57,12 +57,14 @@ class VaultContract:
         assert vault.read(["events/1", "events/2"]) == {"events/1": b"first", "events/2": b"new"}
 
     def test_answers_only_for_what_exists(self, vault):
+        """``exists`` and ``read`` omit missing objects, and empty input gives an empty result."""
         vault.create({"events/1": b"x"})
         assert vault.exists(["events/1", "events/2", "events/1"]) == {"events/1"}
         assert vault.read(["events/2"]) == {}
         assert vault.read([]) == {} and vault.exists([]) == frozenset() and vault.create({}) == frozenset()
 
     def test_many_at_once(self, vault):
+        """One call can create, check or read more objects than fit on one page of a server's response."""
         objects = {f"events/{number:012d}": b"%d" % number for number in range(1, self.many + 1)}
         assert vault.create(objects) == frozenset(objects)
         assert vault.exists([*objects, "events/9"]) == frozenset(objects)
@@ -92,6 +94,7 @@ class VaultContract:
         assert vault.exists(["sealed/a"]) == frozenset()
 
     def test_refuses_what_is_no_name(self, vault):
+        """Every operation rejects an invalid object path, and ``create`` then stores none of the other objects."""
         for path in INVALID_NAMES:
             with pytest.raises(ObjectNameError):
                 vault.create({"events/1": b"", path: b""})
@@ -101,11 +104,13 @@ class VaultContract:
         assert vault.exists(["events/1"]) == frozenset()
 
     def test_refuses_what_is_no_prefix(self, vault):
+        """Listing the vault with a malformed path prefix raises ObjectNameError."""
         for prefix in ("", "events", "/", "events/../", "events//", "%/", "EVENTS/"):
             with pytest.raises(ObjectNameError):
                 vault.list(prefix)
 
     def test_refuses_content_that_not_every_vault_takes(self, vault):
+        """``create`` stores nothing if any content is not bytes, or exceeds the size limit common to all backends."""
         for content in ("text", None, b"x" * (CONTENT_LIMIT + 1)):
             with pytest.raises(ObjectNameError):
                 vault.create({"events/1": b"", "events/2": content})

@@ -38,7 +38,7 @@ service nginx reload
 
 
 def describe_key(name: str) -> dict:
-    """Return the item of ``keyops_keys`` for nginx's key, with a CSR for the DNS name ``name``."""
+    """Return the inventory entry for nginx's TLS key, with a CSR for the DNS name ``name``."""
     request = {"subject": f"CN={name}", "subject_alt_name": [f"DNS:{name}"], "extended_key_usage": ["serverAuth"]}
     return {
         "key": KEY,
@@ -59,10 +59,12 @@ class WebFleet:
 
     @property
     def files(self) -> Path:
+        """The directory with the Ansible inventory and the SSH configuration of the test hosts."""
         return CHECKOUT / ".build" / f"fleet-{self.name}"
 
     @property
     def addresses(self) -> dict[str, str]:
+        """The IP address of each test host, by host name."""
         hosts = yaml.safe_load((self.files / "inventory.yml").read_text())["fleet"]["hosts"]
         return {host: variables["ansible_host"] for host, variables in hosts.items()}
 
@@ -95,7 +97,7 @@ class WebFleet:
         (self.folder / "inventory.json").write_text(json.dumps({"all": {"vars": common, "hosts": hosts}}))
 
     def play(self, *arguments: object, code: int = 0) -> str:
-        """Run ansible-playbook."""
+        """Run ansible-playbook on the test web servers, assert that it exits with ``code``, and return its output."""
         inventories = ("-i", self.files / "inventory.yml", "-i", self.folder / "inventory.json")
         return self.run(CHECKOUT / "tests/tools/with-env", "ansible-playbook", *inventories, *arguments, code=code)
 
@@ -110,6 +112,7 @@ class WebFleet:
         context = ssl.create_default_context(cafile=root)
 
         def is_served() -> bool:
+            """Connect to the host with TLS, and return whether it presents the certificate that is installed on it."""
             try:
                 plain = socket.create_connection((self.addresses[host], 443), timeout=60)
             except ConnectionRefusedError:  # nginx is still reloading.

@@ -41,7 +41,13 @@ INTERRUPTED = 143
 
 
 def validate_run(job: Job, status: int, statistics: dict, previous_head: dict | None) -> None:
-    """Raise Problem unless the playbook succeeded and left statistics, and the event log was not rolled back."""
+    """Raise Problem unless a scheduled playbook succeeded and wrote statistics, and the event log was not rolled back.
+
+    Args:
+        status: The exit status of ansible-playbook.
+        statistics: What the callback plugin recorded about the run.
+        previous_head: The number and digest of the event log's last event, as an earlier run saw it.
+    """
     if status:
         raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
     if not statistics:
@@ -81,7 +87,7 @@ def read_valid_statistics(job: Job, log: TextIO) -> dict:
 
 
 def build_write_problem(error: OSError) -> Problem:
-    """Convert the error from writing one of the job's files into a Problem."""
+    """Return the exception that fails a scheduled job because one of its files cannot be written."""
     return Problem(NOT_WRITTEN, "metric", f"{error.filename} cannot be written: {error.strerror}")
 
 
@@ -106,10 +112,12 @@ def maintain_secret_id(job: Job, run_metrics: dict, log: TextIO) -> Problem | No
 
 
 def run_locked(job: Job, lock: int, log: TextIO) -> None:
-    """Run the job's playbook once, and write the job's state, metric and log. The caller holds the job's lock.
+    """Run a scheduled job's playbook once, and write the job's state file, Prometheus metrics and log.
+
+    ``lock`` is the descriptor of the job's lock file, which the caller has locked.
 
     Raises:
-        Problem: The run failed. The failure hook has already been called.
+        Problem: The run failed. The job's failure hook (a notification command) has already been called.
     """
     start_time = time.time()
     start_clock = time.monotonic()

@@ -79,7 +79,7 @@ def check_job(options: dict, user: str, config_dir: str) -> None:
 
 
 def build_configuration_problem(text: str) -> Problem:
-    """Return a Problem which reports that the job cannot run with its configuration."""
+    """Return the exception which reports that a scheduled job cannot run with its configuration."""
     return Problem(UNUSABLE, "configuration", text)
 
 
@@ -100,7 +100,7 @@ def switch_user(user: str) -> None:
 
 
 def find_inaccessible_paths(job: Job, config_dir: str) -> Iterator[str]:
-    """Yield each file, directory or failure hook of a job for which the current user lacks the needed access."""
+    """Yield each file, directory or on-failure command that a scheduled job needs but the current user cannot use."""
     needed_access = {
         job.directory: os.W_OK | os.X_OK,
         job.log_file.parent: os.W_OK | os.X_OK,
@@ -123,7 +123,11 @@ def find_inaccessible_paths(job: Job, config_dir: str) -> Iterator[str]:
 
 
 def run_trial(job: Job, options: dict, playbook: str, argument: str) -> dict:
-    """Run a playbook as the job would, with one more argument, and return the callback plugin's statistics.
+    """Test-run a playbook as a scheduled job would, and return the statistics that the callback plugin recorded.
+
+    Args:
+        options: The job configuration to use for the test run.
+        argument: One more argument for ansible-playbook, such as ``--syntax-check``.
 
     Raises:
         Problem: The playbook failed. Its output has been appended to the job's log.

@@ -35,6 +35,7 @@ class Problem(Exception):
     """
 
     def __init__(self, status: int, reason: str, text: str) -> None:
+        """Describe a job's failure by its exit status, a keyword for the on-failure command, and a log message."""
         super().__init__(text)
         self.status = status
         self.reason = reason
@@ -97,6 +98,7 @@ class Job:
     """A job's configuration, and the paths of its files."""
 
     def __init__(self, options: dict[str, Any]) -> None:
+        """Derive the paths of a scheduled job's state, log and metrics files from its configuration ``options``."""
         self.options = options
         try:
             self.name: str = self.options["name"]
@@ -114,7 +116,10 @@ class Job:
         self.id_file = self.directory / "ids.jsonl"
 
     def read_state(self) -> dict:
-        """Return the time of the last successful run (``last_success``) and the event log head (``head``), if known.
+        """Return what earlier runs of the scheduled job saved, or an empty dictionary if there is no state file.
+
+        ``last_success`` is the time of the last successful run. ``head`` is the number and digest of the last verified
+        event in the event log, if known.
 
         Raises:
             Problem: The state file is unreadable or malformed.
@@ -129,7 +134,9 @@ class Job:
         return state
 
     def read_statistics(self) -> dict:
-        """Return the statistics that the callback plugin wrote for this run, or an empty dictionary if there are none.
+        """Return the key counts, host counts and event log check that the callback plugin recorded for the job's run.
+
+        The result is empty if the plugin wrote no statistics file.
 
         Raises:
             Problem: The statistics are unreadable or malformed.
@@ -151,9 +158,10 @@ class Job:
         return statistics
 
     def _read_head(self) -> dict | None:
-        """Return the event log head from the run's last verification of the log, or None unless that passed.
+        """Return the number and digest of the event log's last event, or None unless the run's last log check passed.
 
-        The head is read from the ID file, because Ansible may have masked parts of the callback plugin's copy.
+        They are read from the file in which the modules record IDs (``ids.jsonl``), because Ansible may have masked
+        parts of the callback plugin's copy.
         """
         try:
             if not self.id_file.exists():

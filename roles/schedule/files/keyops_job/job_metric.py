@@ -30,7 +30,13 @@ METRICS = (
 
 
 def format_metrics(job: Job, state: dict, run_metrics: dict, statistics: dict) -> str:
-    """Return the job's metrics in the text format of Prometheus. Every value is a number that this program produces."""
+    """Return a scheduled job's metrics in the text format of Prometheus. Every value is a number produced here.
+
+    Args:
+        state: The time of the last success and the last verified log event, as saved between runs.
+        run_metrics: The values that the job runner measured, such as the duration and the exit status.
+        statistics: The counts of keys and hosts and the event log check, from the callback plugin.
+    """
     values = collect_values(job, state, run_metrics, statistics)
 
     lines = []
@@ -49,7 +55,11 @@ def format_metrics(job: Job, state: dict, run_metrics: dict, statistics: dict) -
 
 
 def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -> dict[str, float]:
-    """Return the value of each of the job's metrics that is known, by name."""
+    """Return the value of each known Prometheus metric of a scheduled job, by name.
+
+    The values come from the ``state`` saved between runs, the runner's own ``run_metrics``, and the ``statistics``
+    that the callback plugin recorded.
+    """
     values: dict[str, float] = dict(run_metrics)
     values["last_success_timestamp_seconds"] = state.get("last_success", 0)
     values["skipped_runs_total"] = job.skipped_runs_file.stat().st_size if job.skipped_runs_file.exists() else 0

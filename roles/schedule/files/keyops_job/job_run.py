@@ -43,10 +43,11 @@ def build_base_environment(job: Job) -> dict[str, str]:
 
 
 def run_playbook(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
-    """Run the job's playbook, and return the exit status of ansible-playbook.
+    """Run a scheduled job's playbook, and return the exit status of ansible-playbook.
 
     Args:
-        previous_head: The event log head from an earlier run, which the event log must still contain.
+        previous_head: The number and digest of the last log event that an earlier run saw. The event log must still
+            contain that event.
         lock: The file descriptor of the job's lock, which the playbook inherits.
 
     Raises:
@@ -156,7 +157,10 @@ def list_descendants(ancestor: int) -> list[int]:
 
 
 def call_failure_hook(job: Job, problem: Problem, log: TextIO) -> None:
-    """Run the job's failure hook, if it has one. The hook gets three variables about the failure, and no secret."""
+    """Run the command that a scheduled job has configured for failures, if any.
+
+    The command gets the job's name, exit status and failure reason as environment variables, and no secret.
+    """
     if not job.options["failure_hook"]:
         return
 

@@ -46,7 +46,7 @@ RESTRICTIONS = ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadat
 
 
 def apply_renewed_secret_id(job: Job, secrets: dict[str, str]) -> dict[str, str]:
-    """Return the environment file's variables, with the renewed secret ID, if any, overriding the original one."""
+    """Return a job's secret environment variables, with the renewed AppRole secret ID, if any, as BAO_SECRET_ID."""
     renewal_state = read_renewal_state(job, get_vault_variable(secrets, "SECRET_ID"))
     renewed_id = renewal_state.get("secret_id")
     if not renewed_id:
@@ -55,7 +55,9 @@ def apply_renewed_secret_id(job: Job, secrets: dict[str, str]) -> dict[str, str]
 
 
 def read_renewal_state(job: Job, original_id: str) -> dict[str, Any]:
-    """Return the stored renewal state of this secret ID, or an empty dictionary if there is none for this ID.
+    """Return what a job has saved about renewing an AppRole secret ID: the new ID, its expiry and the next check.
+
+    The result is empty if nothing is saved for ``original_id``, the secret ID in the job's environment file.
 
     Raises:
         Problem: The file with the state cannot be read.
@@ -75,7 +77,7 @@ def hash_secret_id(secret_id: str) -> str:
 
 
 def renew_secret_id(job: Job, log: TextIO) -> dict[str, Any]:
-    """Renew the job's AppRole secret ID if that is due, and return its renewal state.
+    """Renew a job's AppRole secret ID if that is due, and return the saved state: new ID, expiry and next check.
 
     The result is empty if the job does not log in with a secret ID. A failed request to the server is only logged.
     """
@@ -123,10 +125,11 @@ def check_remaining_lifetime(job: Job, renewal_state: dict[str, Any]) -> None:
 
 
 def renew_on_server(server: Server, role_id: str, current_id: str, log: TextIO) -> dict[str, Any]:
-    """Look up a secret ID on the vault server, and request a new one if half of its lifetime is over.
+    """Look up an AppRole secret ID on the vault server, and request a new one if half of its lifetime is over.
 
     Returns:
-        The members of the renewal state to update. They describe the ID that the next run uses.
+        The updates to the job's saved state, which describe the ID that the next run uses: its expiry (``ends``), its
+        lifetime (``seconds``), the time of the next check (``ask``), and ``secret_id`` if it is new.
     """
     with server.logged_in(role_id, current_id) as approle:  # 1
         properties = server.post(f"{approle}/secret-id/lookup", {"secret_id": current_id})

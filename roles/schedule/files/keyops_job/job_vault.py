@@ -24,7 +24,7 @@ LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
 
 
 def get_vault_variable(environment: Mapping[str, str], name: str) -> str:
-    """Return the value of ``BAO_<name>``, or else of ``VAULT_<name>``, or "", as the modules' vault option does."""
+    """Return the value of the environment variable ``BAO_<name>``, or else of ``VAULT_<name>``, or else ""."""
     return environment.get(f"BAO_{name}") or environment.get(f"VAULT_{name}") or ""
 
 
@@ -42,6 +42,10 @@ class Server:
     """
 
     def __init__(self, environment: Mapping[str, str], auth_mount: str) -> None:
+        """Set up an HTTP client for the OpenBao or Vault server that ``BAO_ADDR`` or ``VAULT_ADDR`` names.
+
+        ``auth_mount`` is the mount path of AppRole. Plain HTTP to another machine raises ValueError.
+        """
         self._address = get_vault_variable(environment, "ADDR").rstrip("/")
         self._auth_path = f"auth/{auth_mount.strip('/')}"
         url = urlsplit(self._address)
