@@ -55,6 +55,7 @@ def _mask_option(option: ArgumentSpec, value: object) -> object:
 
 
 def _mask_suboptions(spec: ArgumentSpec, value: object) -> object:
+    """Mask the secrets in a dictionary of suboptions; mask any other value entirely."""
     if isinstance(value, dict):
         return mask(spec, value)
     return MASK

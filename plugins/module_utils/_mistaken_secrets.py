@@ -34,7 +34,7 @@ def has_line_break(secret: object) -> bool:
 
 
 def _find_mistake(secret: object) -> tuple[str, str] | None:
-    """Return the description and remedy of an evident mistake in a secret, or None."""
+    """Return the cause and remedy if a secret has a line break or trailing whitespace, or is "None"; else None."""
     if has_line_break(secret):
         return _LINE_BREAK_CAUSE, _LINE_BREAK_REMEDY
     if isinstance(secret, str) and secret != secret.rstrip(" \t\u00a0"):

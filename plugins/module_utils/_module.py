@@ -47,6 +47,7 @@ class _Module(AnsibleModule):
     params: dict[str, Any]
 
     def _log_invocation(self) -> None:
+        """Write the module's options to the system log, with secrets masked as whole values."""
         self.no_log_values.clear()
         params = self.params
         self.params = _mask_invocation(self.argument_spec, self.params)
@@ -57,10 +58,10 @@ class _Module(AnsibleModule):
 
 
 def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyFlowResult], **kwargs: object) -> None:
-    """Run the function ``flow`` as an Ansible module, and exit.
+    """Run ``flow``, a module's host-side logic, as an Ansible module, and exit.
 
     Args:
-        argument_spec: The module's options; ``step`` and ``relay`` are added here.
+        argument_spec: The module's options; the internal ``step`` and ``relay`` are added here.
         kwargs: Further arguments of AnsibleModule, such as ``mutually_exclusive``.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -123,6 +124,7 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
 
 
 def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
+    """Return the values for ``exit_json``, with a digest that reveals alteration in transit."""
     returned = {**outcome.extra, "changed": outcome.changed, "results": outcome.results}
     if outcome.diff and module._diff:
         returned["diff"] = outcome.diff

@@ -30,7 +30,7 @@ _FILE_NAME = re.compile(r"[0-9a-f]{64}\.json")
 
 
 def choose_state_dir(option: str | None) -> str:
-    """Return the state directory: the option's value, or else the default for root or for the current user."""
+    """Return the host's directory for this collection's state: the option's value, or else the user's default."""
     if option:
         return option
     if os.geteuid() == 0:
@@ -40,7 +40,7 @@ def choose_state_dir(option: str | None) -> str:
 
 
 def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
-    """Return this host's archive receipt for a key, or None if it has none.
+    """Return this host's receipt for a key (the file that confirms its archiving), or None if it has none.
 
     Raises:
         StateError: The receipt is invalid.
@@ -61,7 +61,7 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
 
 
 def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
-    """Return all valid receipts of this host, even those of removed keys, and a message for each unreadable one."""
+    """Return this host's valid archiving receipts, even of removed keys, and a message for each unreadable one."""
     directory = os.path.join(state_dir, "receipts")
     try:
         names = sorted(os.listdir(directory))
@@ -86,7 +86,7 @@ def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
 
 
 def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
-    """Write the receipts durably, replacing older receipts of the same keys.
+    """Durably write the host's receipts for archived keys, replacing older receipts of the same keys.
 
     Raises:
         FileError: The state directory cannot be used.
@@ -113,7 +113,7 @@ def normalize_location(key: str) -> str:
 
 
 def find_expected_keys(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
-    """Map each of these key locations that a receipt names to the ID of the key last archived from there."""
+    """Map each path or URI in ``keys`` to the ID of the key last archived from there, if a receipt records one."""
     oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
     key_ids = {receipt.place: receipt.key_id for receipt in oldest_first}
 
@@ -125,7 +125,7 @@ def find_expected_keys(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict
 
 
 def read_expected_keys(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
-    """Read this host's receipts, and map these key locations to the IDs of the keys last archived from there."""
+    """Map each path or URI in ``keys`` to the ID of the key last archived from there, by the host's receipts."""
     if not keys:
         return {}
     receipts, _problems = read_all(state_dir)
@@ -133,7 +133,7 @@ def read_expected_keys(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
 
 
 def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
-    """Store a new key location in each receipt; an empty location means that the key is expected nowhere."""
+    """Store a key's new path or URI in each archiving receipt; an empty one means that the key is expected nowhere."""
     changed = {}
     for receipt, key in moves:
         if not receipt:
@@ -145,7 +145,7 @@ def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]
 
 
 def _parse_receipt(content: bytes) -> Receipt:
-    """Parse a receipt of either format version."""
+    """Parse the JSON of an archiving receipt, in either format version."""
     # Canonical JSON sorts members, so the format comes first.
     if content.startswith(f'{{"format":"{_FORMAT_V2}"'.encode()):
         members = canonical.load_object(content, _FORMAT_V2, {**_FIELDS, "place": str})
@@ -156,7 +156,7 @@ def _parse_receipt(content: bytes) -> Receipt:
 
 
 def _dump_receipt(receipt: Receipt) -> bytes:
-    """Serialize a receipt, in format version 2 if it has a key location."""
+    """Serialize an archiving receipt as JSON, in format version 2 if it has the key's path or URI."""
     members = {"format": _FORMAT_V1}
     if receipt.place is not None:
         members["format"] = _FORMAT_V2
@@ -167,7 +167,7 @@ def _dump_receipt(receipt: Receipt) -> bytes:
 
 
 def _validate_receipt(receipt: Receipt) -> None:
-    """Raise FormatError if a receipt has a malformed digest or a negative event number."""
+    """Raise FormatError if an archiving receipt has a malformed digest or a negative log event number."""
     for value in (receipt.key_id, receipt.sealed_key, receipt.log_digest):
         if not _DIGEST.fullmatch(value):
             raise FormatError("a key ID or digest in the receipt is not 64 hex digits")

@@ -96,6 +96,7 @@ class TokenTargets:
     """The items of ``keys`` that are recovered into tokens. It is usable until the tokens are closed."""
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
+        """List the objects on the logged-in tokens, and find the target token for each item of the option ``keys``."""
         self._tokens = tokens
         for token in tokens.all:
             token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
@@ -137,7 +138,10 @@ class TokenTargets:
     def verify_wrapped_key(
         self, key_id: str, request: RecoveryRequest, wrapped: WrappedRecoveredKey, record: Record
     ) -> None:
-        """Verify a key that was archived from a token by unwrapping it as a session object, and keep it for ``write``.
+        """Test a key that was archived from a token by unwrapping it as a session object in the target token.
+
+        On success, the wrapped key is kept for ``write``, which stores it permanently. ``wrapped`` has the key, and
+        each recovery agent's copy of the symmetric session key that wraps it.
 
         Raises:
             OpenError: No agent's session key unwraps the key.
@@ -161,9 +165,10 @@ class TokenTargets:
         raise OpenError(f"the key cannot be unwrapped in the token {target.token.facts.label!r}: {'; '.join(problems)}")
 
     def wrap_and_verify_key(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
-        """Wrap a key that was archived from a file, verify it as a session object, and keep it for ``write``.
+        """Wrap a key that was archived from a file, and test it by unwrapping it as a session object in its token.
 
-        The key's plaintext is in this process, as it was when the file was read.
+        On success, the wrapped key is kept for ``write``, which stores it permanently. The key's plaintext is in this
+        process, as it was when the file was read.
 
         Raises:
             OpenError: The token accepts none of the supported wrapping mechanisms.
@@ -222,14 +227,17 @@ class TokenTargets:
         )
 
     def remove_ephemeral_keys(self, token_key: bytes | None) -> None:
-        """Remove the ephemeral key with the public key ``token_key``, and those of expired recovery requests."""
+        """Remove from the tokens the temporary unwrapping keys of this recovery request and of all expired ones.
+
+        ``token_key`` is the public key of this request's temporary key, or None.
+        """
         for token in self._tokens.all:
             unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
-        """Return the key's attributes with its final label: the requested one, or else the archived one.
+        """Return a recovered key's attributes with its final label: the requested one, or else the archived one.
 
-        Call this only after the revision has yielded the right key, because a forged revision can name any label.
+        Call this only after the archive record has yielded the right key, because a forged record can name any label.
         """
         target = self._targets[key_id]
         label = target.uri.label or _read_archived_label(record)
@@ -267,10 +275,11 @@ class TokenTargets:
 
 @contextmanager
 def open_targets(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenTargets]:
-    """Log in to the tokens that these items of ``keys`` are recovered into, for the duration of the block.
+    """Log in to the tokens into which archived keys are to be recovered, for the duration of the block.
 
     Args:
-        lock_in: The state directory, which holds the tokens' locks; None if no key will be written.
+        items: The items of the option ``keys``, each with a key ID and the target's PKCS#11 URI.
+        lock_in: The host's state directory, which holds the tokens' lock files; None if no key will be written.
 
     Raises:
         OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
@@ -280,9 +289,9 @@ def open_targets(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenTar
 
 
 def build_token_login(item: TokenItem) -> RequestedKey:
-    """Return the URI and PIN with which an item's token is opened.
+    """Return the PKCS#11 URI and PIN for logging in to the token that an item of the option ``keys`` names.
 
-    The URI may lack a label, because the key is looked up by its key ID.
+    The URI may lack an object label, because the key is looked up by its key ID (the hash of its public key).
     """
     uri = uris.parse(item["key"])
     lacks_token = uri.token is None and uri.serial is None
@@ -313,12 +322,15 @@ def _is_incomplete_copy(item: TokenObject, target: _TokenTarget, key_id: str) ->
 
 
 def _describe_item(item: TokenItem) -> str:
-    """Return the item's URI and abbreviated key ID, which identify it in messages."""
+    """Return the PKCS#11 URI and abbreviated key ID of an item of the option ``keys``, for use in messages."""
     return f"{item['key']} ({item['key_id'][:16]}...)"
 
 
 def _read_archived_label(record: Record) -> str | None:
-    """Return the token label under which the key was archived, if any. Nothing but the record vouches for it."""
+    """Return the label that a key had on its token when it was archived, or None if the archive record has none.
+
+    The label cannot be verified: nothing but the record vouches for it.
+    """
     try:
         if not reference.is_token(record.place):
             return None

@@ -49,7 +49,7 @@ class CertificatePlan:
 
 
 def find_missing_directory(into: IntoOption | None) -> str:
-    """Return the target directory of the option ``into`` if it must be created, or else an empty string.
+    """Return the directory for recovered keys (option ``into``) if it must be created, or else an empty string.
 
     Raises:
         OptionError: The path is not absolute.
@@ -63,7 +63,7 @@ def find_missing_directory(into: IntoOption | None) -> str:
 
 
 def check_target(path: str, options: KeyItem, new_directory: str) -> None:
-    """Raise FileError unless the file can be created with the item's owner and group.
+    """Raise FileError unless a file can be created at ``path`` with the owner and group given in ``options``.
 
     Args:
         new_directory: A directory that will be created later. For a file in it, only the ownership is checked.
@@ -78,11 +78,11 @@ def check_target(path: str, options: KeyItem, new_directory: str) -> None:
 def plan_files(
     items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str
 ) -> dict[str, CertificatePlan]:
-    """Return each key's archived certificates and the certificate files to write, by key ID.
+    """Return each recovered key's archived certificates and the certificate files to write, by key ID.
 
     Args:
-        items: The items of ``keys``.
-        records: The valid revisions, by key ID.
+        items: The items of the option ``keys``.
+        records: The valid revisions of each key's archive record, by key ID.
         new_directory: A directory that will be created later, or an empty string.
 
     Raises:
@@ -100,7 +100,7 @@ def plan_files(
 
 
 def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
-    """Return the item without its option ``certificate`` if that names the key's own file."""
+    """Return a key's options with ``certificate`` unset if the certificate is to be stored in the key file itself."""
     if key_bundles.is_requested(item):
         return {**item, "certificate": None}
     return item
@@ -121,7 +121,7 @@ def _require_distinct_files(items: Sequence[KeyItem]) -> None:
 
 
 def _find_paths(item: KeyItem) -> dict[str, str]:
-    """Return the paths of the item's certificate files, by option."""
+    """Return the paths set in a key's options ``certificates_path`` and ``certificate``, by option name."""
     paths = {"certificates_path": item.get("certificates_path"), "certificate": item.get("certificate")}
     return {option: path for option, path in paths.items() if path}
 

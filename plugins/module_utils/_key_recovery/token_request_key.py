@@ -33,7 +33,9 @@ class TargetToken:
         return any(item.kind == "private_key" and item.public_key == public_key for item in self._token.objects)
 
     def generate_ephemeral_key(self, nonce: str, expires: str) -> tuple[bytes, str]:
-        """Remove the ephemeral keys of expired recovery requests from the token, and generate a new one.
+        """Generate a temporary key pair in the token, with which it will unwrap the keys of one recovery request.
+
+        The temporary keys of expired requests are removed first. ``nonce`` and ``expires`` are the new request's.
 
         Returns:
             The DER SubjectPublicKeyInfo of the new key, and the OAEP hash that the token supports.
@@ -47,10 +49,11 @@ class TargetToken:
 
 @contextmanager
 def open_target_token(items: list[TokenItem], lock_in: str | None) -> Iterator[TargetToken]:
-    """Log in to the one token that these items of ``keys`` are recovered into, for the duration of the block.
+    """Log in to the one token into which archived keys are to be recovered, for the duration of the block.
 
     Args:
-        lock_in: The state directory, which holds the token's lock; None if no ephemeral key will be generated.
+        items: The items of the option ``keys``, each with a key ID and the target's PKCS#11 URI.
+        lock_in: The host's state directory, which holds the token's lock file; None if no key will be generated.
 
     Raises:
         OptionError: The items name several tokens, or there is no PIN.

@@ -56,7 +56,7 @@ class _Reader:
         return der.write(tag, *children), next_offset
 
     def _read_children(self, offset: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
-        """Return the children of a constructed element as DER, and the offset after it."""
+        """Return a constructed element's children as DER, and the offset after it; ``end`` is None if indefinite."""
         children: list[bytes] = []
         while offset != end:
             if end is None and self._data[offset : offset + 2] == _END_OF_CONTENTS:

@@ -47,6 +47,7 @@ def build_authority_key_identifier(
 
 
 def _sign_in_memory(builder: Any, key: Any) -> Any:
+    """Sign a certificate or CRL builder with a cryptography private key, using SHA-256 unless it is EdDSA."""
     if _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA:
         return builder.sign(key, None)
     return builder.sign(key, hashes.SHA256())
@@ -91,7 +92,7 @@ def is_signed_by(signed: Any, key: Any) -> bool:
 
 
 def _verify(signed: Any, key: Any) -> bool:
-    """Verify a signature: raise if it is invalid, and return False for a weak hash or an unsupported key type."""
+    """Verify a certificate's or CSR's signature: raise if invalid; return False for a weak hash or unknown key type."""
     content = getattr(signed, "tbs_certificate_bytes", None) or signed.tbs_certrequest_bytes
     algorithm = signed.signature_hash_algorithm
     if algorithm is not None and algorithm.digest_size < _MIN_DIGEST_SIZE:

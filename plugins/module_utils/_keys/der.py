@@ -128,6 +128,7 @@ def read_oid(element: Element) -> str:
 
 @functools.lru_cache(maxsize=128)
 def _decode_oid(body: bytes) -> str:
+    """Convert the content bytes of an OBJECT IDENTIFIER to dotted form."""
     if not 0 < len(body) <= _MAX_OID_SIZE or body[-1] & 0x80:
         raise FormatError("DER: not an object identifier")
     numbers = []

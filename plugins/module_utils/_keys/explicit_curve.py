@@ -59,4 +59,5 @@ def read(parameters: der.Element) -> tuple[str, bytes]:
 
 
 def _list_tags(elements: list[der.Element]) -> list[int]:
+    """Return the tag byte of each DER element."""
     return [element.tag for element in elements]

@@ -72,7 +72,7 @@ def read_facts(data: bytes, passphrase: str | None = None, check_match: bool = F
 
 
 def load(data: bytes, passphrase: str | None = None) -> PrivateKey:
-    """Return the private key in a file's content as PKCS#8, without full validation; raise as ``read_facts`` does."""
+    """Return the private key in a file's content as PKCS#8, unvalidated; raise WrongPassphrase or KeyUnreadable."""
     with _as_key_unreadable():
         source = _detect_format(data)
         return _build_private_key(_decode_key(source, passphrase), source.container)
@@ -182,6 +182,7 @@ def _detect_format(data: bytes) -> _KeyFile:
 
 
 def _detect_der_format(data: bytes) -> _KeyFile:
+    """Tell PKCS#8, encrypted PKCS#8 and traditional DER keys apart; raise FormatError for anything else."""
     try:
         tags = [element.tag for element in der.read_sequence(data)]
     except FormatError as error:
@@ -226,11 +227,13 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
 
 
 def _build_private_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
+    """Return a key as DER PKCS#8 with its public metadata; ``container`` is its file's format."""
     facts = _read_pkcs8_facts(info, container)
     return PrivateKey(pkcs8.encode(info), facts)
 
 
 def _read_pkcs8_facts(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
+    """Return a PKCS#8 key's ID, algorithm, public key and usage; ``container`` is its file's format."""
     public_key = pkcs8.extract_public_key(info)
     algorithm = pkcs8.get_algorithm_name(info, public_key)
     facts = _build_facts(public_key, algorithm, info.usage, container)
@@ -238,6 +241,7 @@ def _read_pkcs8_facts(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
 
 
 def _build_facts(public_key: bytes, algorithm: str, usage: str | None, container: str) -> KeyFacts:
+    """Return a key's public metadata, including its key ID; ``container`` is its file's format."""
     return KeyFacts(hashlib.sha256(public_key).hexdigest(), algorithm, public_key, usage, container)
 
 

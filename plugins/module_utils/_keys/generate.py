@@ -75,7 +75,7 @@ def _generate_ec_key(algorithm: str) -> Any:
 
 
 def _generate_key(algorithm: str, usage: str) -> PrivateKey:
-    """Generate one key. A signing key also signs a statement that proves that it signs."""
+    """Generate one key with a keyUsage attribute. A signing key also signs a statement, as proof that it signs."""
     family, _separator, size = algorithm.partition("-")
     key_object: Any
     if family == "rsa":

@@ -46,9 +46,9 @@ def identify(public_key: bytes) -> tuple[str, str]:
 
 
 def secret_id(public_key: bytes) -> str:
-    """Return an ID that all public keys of one private key share: the key ID, for RSA with the exponent set to 65537.
+    """Return an ID that is equal for all public keys that stem from the same private secret.
 
-    The holder of the primes can compute a private key for any exponent.
+    It is the key ID, but for RSA with the exponent set to 65537: the primes yield a private key for any exponent.
     """
     parts = _parse_public_key(public_key)
     if parts.oid not in (RSA, RSASSA_PSS):
@@ -87,11 +87,15 @@ def key_id_of_private_key(private_key: Any) -> str:
 
 
 def canonicalize(public_key: bytes) -> bytes:
-    """Return the canonical form of a DER SubjectPublicKeyInfo (docs/formats.md, "Names")."""
+    """Return a DER SubjectPublicKeyInfo with RSA as rsaEncryption, or EC uncompressed on a named curve.
+
+    See docs/formats.md, "Names".
+    """
     return _encode_canonical(public_key, _parse_public_key(public_key))
 
 
 def _encode_canonical(public_key: bytes, parts: _PublicKeyInfo) -> bytes:
+    """Return a parsed public key's DER with RSA as rsaEncryption, or EC uncompressed on a named curve."""
     # der.py accepts only one encoding of a value, so a key with the canonical algorithm is already canonical.
     if parts.oid in (RSA, RSASSA_PSS):
         if parts.is_canonical:
@@ -118,6 +122,7 @@ def read_algorithm_name(public_key: bytes) -> str:
 
 
 def _get_algorithm_name(parts: _PublicKeyInfo) -> str:
+    """Return a parsed public key's algorithm name, such as ``rsa-2048``, or its OID if unknown."""
     oid = parts.oid
     if oid == RSASSA_PSS:
         return "rsassa-pss"

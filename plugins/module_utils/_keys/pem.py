@@ -70,7 +70,7 @@ class RawBlock:
             raise FormatError(f"the PEM block is not base64{pem_causes.explain_invalid_base64(self.body)}") from error
 
     def _split(self) -> tuple[bytes, bytes]:
-        """Return the header lines and the base64 text."""
+        """Return the PEM block's header lines and its base64 text."""
         text = self.body.lstrip()
         headers = b""
         while match := _HEADER.match(text):

@@ -53,7 +53,7 @@ class PrivateKeyInfo:
 
     @property
     def usage(self) -> str | None:
-        """The usage that the key usage attribute binds the key to (see usage_attribute.py)."""
+        """The single purpose that the key's keyUsage attribute states, ``conflict`` if ambiguous, or None."""
         return usage_attribute.read(self.attributes)
 
     @property
@@ -148,6 +148,7 @@ def extract_public_key(info: PrivateKeyInfo) -> bytes:
 
 
 def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
+    """Read or derive a private key's DER SubjectPublicKeyInfo; raise FormatError for an unsupported type."""
     if info.algorithm_oid in (identity.RSA, identity.RSASSA_PSS):
         return _read_rsa_public_key(info.key)
     if info.algorithm_oid == identity.EC:
@@ -227,6 +228,7 @@ def read_ec_secret(info: PrivateKeyInfo) -> tuple[str, bytes]:
 
 
 def _read_curve(info: PrivateKeyInfo) -> str:
+    """Return the dotted OID of an EC key's curve."""
     return identity.read_curve_oid(info.parameters)
 
 

@@ -114,16 +114,18 @@ def check_answer(expected: str, answer: object) -> None:
 
 
 def _find_challenge_type(key: Any, visibility: str) -> str:
-    """Return the challenge type for a "Public" or "Private" key object, or an empty string if it has none."""
+    """Return how a "Public" or "Private" key object proves possession: RSA-OAEP, ECDH, XDH, or "" if it cannot."""
     algorithm = find_by_key(key, visibility)
     return algorithm.challenge if algorithm else ""
 
 
 def _build_context(key_id: str, nonce: str) -> bytes:
+    """Return the bytes that bind a proof of possession to this protocol, key and nonce."""
     return f"{VERSION}\n{key_id}\n{nonce}".encode("ascii")
 
 
 def _compute_answer(secret: bytes, key_id: str, nonce: str) -> str:
+    """Return the answer to a proof-of-possession challenge: an HMAC of key ID and nonce, in hex."""
     return hmac.new(secret, _build_context(key_id, nonce), hashlib.sha256).hexdigest()
 
 
@@ -134,7 +136,7 @@ def _build_oaep_padding(key_id: str, nonce: str) -> Any:
 
 
 def _generate_material(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
-    """Return the RSA ciphertext or the ephemeral public key for a challenge, and its secret."""
+    """Return the RSA ciphertext or ephemeral public key of a proof-of-possession challenge, and its secret."""
     if _find_challenge_type(public_key, "Public") == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
         ciphertext = public_key.encrypt(secret, _build_oaep_padding(key_id, nonce))
@@ -147,6 +149,7 @@ def _generate_material(public_key: Any, key_id: str, nonce: str) -> tuple[Challe
 
 
 def _decrypt_challenge_secret(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
+    """Decrypt the RSA-OAEP secret in a proof-of-possession challenge."""
     ciphertext = canonical.decode_base64(challenge["ciphertext"])
     secret = private_key.decrypt(ciphertext, _build_oaep_padding(key_id, challenge["nonce"]))
     if len(secret) != _SECRET_SIZE:
@@ -179,6 +182,7 @@ def _get_agreement_algorithm(public_key: Any) -> Algorithm:
 
 
 def _generate_ephemeral_key(public_key: Any) -> Any:
+    """Generate a private key of the same key agreement type and curve as ``public_key``."""
     algorithm = _get_agreement_algorithm(public_key)
     if algorithm.challenge == ECDH:
         return ec.generate_private_key(public_key.curve)

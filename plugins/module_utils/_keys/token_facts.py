@@ -89,7 +89,7 @@ class UsageIndex:
     """The usages of private key objects by key ID: what any object of a key may do counts for all of them."""
 
     def __init__(self, token_objects: Iterable[TokenObject]) -> None:
-        """Index fully read objects, which may be from several tokens."""
+        """Index by key ID what the private key objects may do; they must be fully read, from any tokens."""
         self._usages: dict[str, set[str | None]] = {}
         self._only_sign: set[str] = set()
         self._unrestricted: set[str] = set()
@@ -104,7 +104,10 @@ class UsageIndex:
                 self._only_sign.add(item.key_id)
 
     def merge_usages(self, facts: KeyFacts) -> KeyFacts:
-        """Return a key's facts with the usage of all its token objects; if they differ, the least archivable wins."""
+        """Return a key's metadata with the usage that all token objects of this key allow together.
+
+        If they differ, the most restrictive for archiving wins: ``signature``, then ``conflict``, then None (unbound).
+        """
         usages = self._usages.get(facts.key_id, set()) | {facts.bound_usage}
         is_unrestricted = facts.allows_everything or facts.key_id in self._unrestricted
         facts = replace(facts, allows_everything=is_unrestricted and facts.key_id not in self._only_sign)

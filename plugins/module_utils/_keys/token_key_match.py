@@ -6,7 +6,7 @@
 
 Only a common ID links the two objects, and some tokens allow public objects to be replaced without a PIN. Therefore:
 
-- Before a key is destroyed because *its* archive is confirmed, ``prove`` has the private key answer a possession
+- Before a key is destroyed because *its* archive is confirmed, ``prove_match`` has the private key answer a possession
   challenge or create a verifiable signature. It uses the handle that is then destroyed, so a replacement in between has
   no effect.
 - Elsewhere, ``require_match`` demands that proof only if the object ID is not enough. A key generated here has the
@@ -85,10 +85,12 @@ def require_match(private: TokenObject) -> None:
 
 
 def require_safe_to_destroy(leftover: TokenObject, others: Iterable[TokenObject]) -> None:
-    """Raise unless destroying an object left by an interrupted run cannot destroy another key (_tokens/leftovers.py).
+    """Raise unless a token object left by an interrupted run can be destroyed without destroying another key.
+
+    On some tokens, such a leftover entry may refer to another object (_tokens/leftovers.py).
 
     Args:
-        leftover: An object with the label UNFINISHED or REMOVED.
+        leftover: An object whose label marks it as half created (UNFINISHED) or half deleted (REMOVED).
         others: All other objects on the token.
 
     Raises:
@@ -132,4 +134,5 @@ def flag_mismatch(private: TokenObject) -> TokenObject:
 
 
 def _object_id_matches_key_id(private: TokenObject) -> bool:
+    """Return whether a token key's CKA_ID is the first 20 bytes of its key ID (the SHA-256 of its public key)."""
     return len(private.object_id) == _DEFAULT_ID_DIGITS and str(private.key_id).startswith(private.object_id)

@@ -112,6 +112,7 @@ def classify_bits(bits: frozenset[str]) -> str:
 
 
 def _encode_key_usage(names: frozenset[str]) -> bytes:
+    """Encode keyUsage bit names as a DER BIT STRING."""
     numbers = [KEY_USAGE_BITS.index(name) for name in names]
     size = max(numbers) + 1
     body = bytearray((size + 7) // 8)
@@ -122,6 +123,7 @@ def _encode_key_usage(names: frozenset[str]) -> bytes:
 
 
 def _decode_key_usage(value: der.Element) -> frozenset[str]:
+    """Return the names of the bits set in a keyUsage BIT STRING."""
     body = value.expect(der.BIT_STRING).body
     if not body or body[0] > 7 or len(body) > 3:
         raise FormatError("DER: not a key usage")

@@ -20,7 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def parse_change(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
-    """Return the successor or new group that the options name, and their ML-KEM certificates (DER) by agent ID.
+    """Parse the options that name a lost recovery agent's successor, or a whole new recovery group.
+
+    Returns:
+        The successor or new group, and their ML-KEM certificates (DER) by agent ID.
 
     Raises:
         OptionError, RecoveryGroupError: An option is missing or invalid.
@@ -43,10 +46,10 @@ def parse_change(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str,
 def parse_new_group(
     new_group: GroupOption, prover: str | None, minimum_threshold: int
 ) -> tuple[NewGroup, dict[str, bytes]]:
-    """Parse the option ``new_group``, and return the group and its agents' ML-KEM certificates (DER) by agent ID.
+    """Parse the option ``new_group``; return that recovery group and its agents' DER ML-KEM certificates by agent ID.
 
     Args:
-        prover: The name of the new agent who verifies the new shares.
+        prover: The name of the new agent who verifies the new secret shares.
     """
     try:
         (group,) = parse_groups([new_group], minimum_threshold, None)
@@ -64,7 +67,7 @@ def parse_new_group(
 
 
 def _get_prover_id(group: RecoveryGroup, prover: str | None) -> str:
-    """Return the ID of the agent whom the option ``prover`` names, or raise OptionError if the group has none."""
+    """Return the ID of the agent named ``prover``, who verifies new secret shares; or raise OptionError."""
     for agent in group.agents:
         if agent.name == prover:
             return agent.agent_id
@@ -90,7 +93,9 @@ def parse_kem_certificate(option: AgentOption) -> bytes:
 
 
 def parse_successor(option: AgentOption) -> Successor:
-    """Parse the option ``successor``. The agent's certificates must be suitable, but may have expired.
+    """Parse the option ``successor``: the name and certificates of the recovery agent who replaces another.
+
+    The certificates must be suitable, but may have expired.
 
     Raises:
         OptionError: A certificate is not suitable.

@@ -41,9 +41,10 @@ def reencrypt_for_successor(
     successor: Successor,
     kem_certificate: bytes = b"",
 ) -> tuple[list[HandedShare], list[KeyopsError]]:
-    """Re-encrypt this agent's shares of one revision to the successor.
+    """Re-encrypt this recovery agent's secret shares of one archived key to the agent who replaces them.
 
     Args:
+        revision: The revision of the key's archive record that lists the shares.
         messages: The encrypted shares from the vault, by digest.
         kem_certificate: The successor's ML-KEM certificate as DER; empty if there is none.
 
@@ -68,7 +69,7 @@ def reencrypt_for_successor(
 def encrypt_share(
     share: Share, revision_number: int, encryption_certificate: bytes, kem_certificate: bytes = b""
 ) -> HandedShare:
-    """Encrypt a share to an agent's certificate, and add the post-quantum layer if an ML-KEM certificate is given."""
+    """Encrypt a secret share to a recovery agent's certificate, and again to any given ML-KEM certificate."""
     message = cms_seal.seal_to_certificate(share_text.dump(share), encryption_certificate)
     handed = HandedShare(share.key_id, revision_number, share.group, message)
     if not kem_certificate:
@@ -83,7 +84,10 @@ def encrypt_share(
 def _require_successor_not_member(
     revision: Record, group: RecordedGroup, departing: RecordedAgent, successor: Successor
 ) -> None:
-    """Raise RecordMismatch if the successor is already an agent of the group, and would thus hold two shares."""
+    """Raise RecordMismatch if a departing agent's successor is already in the recovery group.
+
+    The successor would otherwise hold two secret shares of one key.
+    """
     successor_signer_id = key_id_of_certificate(successor.signing_certificate)
     for agent in group.agents:
         key_ids = {agent.agent_id, key_id_of_certificate(agent.signing_certificate)}
@@ -97,7 +101,11 @@ def _require_successor_not_member(
 
 
 def _address_to_successor(share: Share, keys: release.AgentKeys, successor: Successor) -> Share:
-    """Return the share with the successor's agent ID. For a key from a token, also rewrap its session key."""
+    """Return a secret share with the agent ID of the successor who will hold it.
+
+    If the archived key is from a token, the share also carries the session key that wraps it. That is re-encrypted to
+    the successor.
+    """
     if not share.wrapped:
         return replace(share, agent_id=successor.agent_id)
     # Imported lazily, because only keys from tokens need it.
@@ -108,7 +116,7 @@ def _address_to_successor(share: Share, keys: release.AgentKeys, successor: Succ
 
 
 def decrypt_share(handed: HandedShare, keys: release.AgentKeys, encryption_certificate: bytes) -> Share:
-    """Decrypt a share that was sent to this agent, without comparing it with the archive record.
+    """Decrypt a secret share that another recovery agent sent to this one, without checking it against the archive.
 
     Raises:
         OpenError, FormatError: The message cannot be decrypted, or is not a valid share.
@@ -123,12 +131,12 @@ def decrypt_share(handed: HandedShare, keys: release.AgentKeys, encryption_certi
 def verify_share(
     handed: HandedShare, revision: Record, departing: RecordedAgent, keys: release.AgentKeys, successor: Successor
 ) -> None:
-    """Decrypt a share as the successor, and compare it with the archive record.
+    """Decrypt a secret share received from a departing recovery agent, and compare it with the key's archive record.
 
     Raises:
         OpenError, FormatError: The message cannot be decrypted, or is not a valid share.
         ShareMismatch: The share is not the one that the departing agent had.
-        WrappedKeyNotProven, AgentUnknown: The key is from a token, and its session key is not usable.
+        WrappedKeyNotProven, AgentUnknown: The key is from a token, and the session key that wraps it is not usable.
     """
     group = _get_group(revision, handed.group, departing)
     share = decrypt_share(handed, keys, successor.encryption_certificate)
@@ -142,7 +150,7 @@ def verify_share(
 
 
 def _get_group(revision: Record, name: str, agent: RecordedAgent) -> RecordedGroup:
-    """Return the revision's recovery group that has this name and this agent, or raise ShareMismatch."""
+    """Return the archive record's recovery group that has this name and this agent, or raise ShareMismatch."""
     for group in revision.groups:
         if group.name == name and agent in group.agents:
             return group

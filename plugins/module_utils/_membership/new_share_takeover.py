@@ -89,7 +89,10 @@ class _NewShareVerifier:
     keys: release.AgentKeys
 
     def verify_at(self, indexes: tuple[int, int]) -> _Outcome:
-        """Verify one share, selected by the index of its handover and its index there, and return the outcome."""
+        """Verify one of this recovery agent's new secret shares, and return it as accepted or with its problem.
+
+        ``indexes`` has the position of the signed message that carries the share, and the share's position in it.
+        """
         handover_index, offset = indexes
         envelope, shares = self.handovers[handover_index]
         try:
@@ -98,7 +101,12 @@ class _NewShareVerifier:
             return _Outcome(problem=str(error))
 
     def _verify_share(self, handed: HandedShare, envelope: bytes) -> _Outcome:
-        """Apply the three steps in the module's docstring to one new share, and raise an error if one fails."""
+        """Verify one new secret share of this recovery agent, and raise an error if a check fails.
+
+        An old agent must have signed ``envelope``, which carries the share, and a quorum must have approved the new
+        recovery group. The share must decrypt, and match the archive record. The agent appointed to verify the whole
+        set of new shares then does so; any other agent encrypts a copy of their share to that agent.
+        """
         revision, old_group = self._get_revision_and_group(handed)
         if not any(
             successions.verify_handover_header(envelope, agent.signing_certificate) for agent in old_group.agents
@@ -136,7 +144,7 @@ class _NewShareVerifier:
         return _Outcome(taken, to_prover)
 
     def _get_revision_and_group(self, handed: HandedShare) -> tuple[Record, RecordedGroup]:
-        """Return the revision that a new share is for, and its group that is replaced; or raise ShareMismatch."""
+        """Return the archive record and old recovery group that a new secret share is for, or raise ShareMismatch."""
         revision = self.revisions.get(handed.key_id, {}).get(handed.record)
         if revision is not None:
             for group in revision.groups:
@@ -145,7 +153,11 @@ class _NewShareVerifier:
         raise ShareMismatch("the vault has no such revision with that group")
 
     def _get_own_entry(self) -> Successor:
-        """Return the agent of the new group who has this agent's name and both keys, or raise ShareMismatch."""
+        """Return the new recovery group's member with this agent's name, encryption key and signing key.
+
+        Raises:
+            ShareMismatch: There is none.
+        """
         own_identity = (self.keys.name, self.keys.agent_id, self.keys.signer_id)
         for agent in self.new_group.agents:
             if (agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate)) == own_identity:
@@ -153,9 +165,9 @@ class _NewShareVerifier:
         raise ShareMismatch(f"the new group has no agent {self.keys.name!r} with these keys")
 
     def _decrypt_released(self, group_ref: successions.GroupRef) -> Iterator[Share]:
-        """Decrypt and yield the shares that other agents have released for one group of one revision.
+        """Decrypt and yield the secret shares of one key and recovery group that others lent this agent to verify.
 
-        The signer of a release does not matter, because a share's digest shows whether it is correct.
+        Who signed them does not matter, because a share's digest shows whether it is correct.
         """
         certificate = self.new_group.prover.encryption_certificate
         new_ids = {agent.agent_id for agent in self.new_group.agents}
@@ -169,7 +181,13 @@ class _NewShareVerifier:
 def run(
     relay: TakeOverGroupRequest, revisions: RevisionsByKey, keys: release.AgentKeys, processes: int
 ) -> FlowResult[TakeOverGroupReply, Row]:
-    """Verify this agent's shares in a new recovery group, and sign a takeover statement for the correct ones."""
+    """Verify this agent's secret shares in a new recovery group, and sign statements that accept the correct ones.
+
+    Args:
+        relay: The data from the controller: the encrypted shares, and the old agents' approvals of the new group.
+        revisions: The archive records, by key ID and revision number.
+        processes: The number of worker processes.
+    """
     group_id = relay["predecessor_id"]
     work = _parse_request(relay, revisions, keys)
     indexes = []
@@ -201,7 +219,10 @@ def run(
 def _parse_request(
     relay: TakeOverGroupRequest, revisions: RevisionsByKey, keys: release.AgentKeys
 ) -> _NewShareVerifier:
-    """Decode the handovers, released shares and approvals that the controller has sent, without verifying them."""
+    """Decode the secret shares and approvals that the controller sent for a new recovery group, without verifying.
+
+    Return the object that verifies this agent's new shares with them.
+    """
     group_id = relay["predecessor_id"]
     envelopes = [canonical.decode_base64(text) for text in relay["handovers"]]
     handovers = [Handover.read_unverified(envelope) for envelope in envelopes]
@@ -223,7 +244,7 @@ def _parse_request(
 
 
 def _build_row(handed: HandedShare, outcome: _Outcome) -> Row:
-    """Return the result row that reports whether one share was accepted."""
+    """Return one entry of the module's ``results``: whether the recovery agent accepted one new secret share."""
     return Row(
         key_id=handed.key_id,
         record=handed.record,

@@ -39,15 +39,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def reshare(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
-    """Combine the old shares, and split their secret into one share for each agent of the new group, in their order.
+    """Combine old Shamir shares, and split their secret into a share for each agent of a new recovery group, in order.
 
     Args:
-        old_shares: The verified shares of at least m old agents.
+        old_shares: The verified shares of at least a quorum of the old agents.
         own: This agent's old share.
 
     Raises:
         AgentUnknown: The key is from a token, and an agent has no wrapping certificate.
-        WrappedKeyNotProven: The key is from a token, and its session key is not usable.
+        WrappedKeyNotProven: The key is from a token, and the session key that wraps it is not usable.
         MissingLibrary: Cryptodome is not installed.
     """
     secret = shares_combine.combine(own.threshold, [share.values for share in old_shares.values()])
@@ -76,7 +76,10 @@ def reshare(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, ke
 def build_recorded_group(
     old_group: RecordedGroup, new_group: NewGroup, share_digests: tuple[str, ...]
 ) -> RecordedGroup:
-    """Return the new group as an archive record would list it, but without the digests of the encrypted shares.
+    """Return a new recovery group as an archive record would list it, but without the digests of the encrypted shares.
+
+    Args:
+        share_digests: The digest of each new agent's plaintext secret share, in the agents' order.
 
     Raises:
         ShareMismatch: The number of share digests differs from the number of agents.
@@ -102,11 +105,11 @@ def build_recorded_group(
 def verify_resharing(
     revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, shares: Iterable[Share]
 ) -> None:
-    """Verify that the new shares are consistent, and that they combine to the same secret as the old ones.
+    """Verify that a recovery group's new Shamir shares are consistent, and combine to the same secret as the old ones.
 
     Args:
         new_group: The result of ``build_recorded_group``.
-        shares: The shares of m new agents and of m - 1 old agents. Any others are ignored.
+        shares: The shares of a quorum of new agents, and of one fewer than a quorum of old agents. Others are ignored.
 
     Raises:
         QuorumNotReached: There are too few shares.
@@ -156,7 +159,7 @@ def _take_first(values: Mapping[int, tuple[str, ...]], count: int) -> dict[int, 
 
 
 def _index_valid_share(revision: Record, group: RecordedGroup, share: Share) -> dict[int, tuple[str, ...]]:
-    """Return ``{share index: values}`` if the share is a valid share of this group, and otherwise ``{}``."""
+    """Return ``{share index: values}`` if a Shamir share matches this recovery group's digests, or else ``{}``."""
     for share_index, agent in enumerate(group.agents, start=1):
         if agent.agent_id == share.agent_id and share.share_digests == group.share_digests:
             with contextlib.suppress(RecoveryError):  # an invalid share does not count
@@ -168,7 +171,9 @@ def _index_valid_share(revision: Record, group: RecordedGroup, share: Share) -> 
 def _require_consistent_shares(
     group: RecordedGroup, values_by_index: Mapping[int, tuple[str, ...]], problem: str, max_checks: int = 255
 ) -> None:
-    """Raise ShareMismatch unless the shares computed from the first m values have the digests that the group lists.
+    """Raise ShareMismatch unless a recovery group's Shamir shares all lie on the same polynomial.
+
+    The other shares are interpolated from the first ``group.threshold`` values, and must have the listed digests.
 
     Args:
         problem: The error message.

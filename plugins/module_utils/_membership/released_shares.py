@@ -47,10 +47,12 @@ ReleasedShares = Mapping[successions.GroupRef, Sequence[ReleasedShare]]
 def read(
     relayed: Mapping[str, Sequence[str]], replaced_id: str, successor: Successor | NewGroup, own_id: str
 ) -> ReleasedShares:
-    """Return the encrypted shares that were released to this agent for this change of agents, without verifying them.
+    """Return the encrypted secret shares that other recovery agents lent to this one for a change of agents.
+
+    Nothing is verified. The result is indexed by key ID, archive record revision and recovery group name.
 
     Args:
-        relayed: The statements in base64, by the releasing agent's ID.
+        relayed: The signed statements in base64, by the lending agent's ID.
         replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
     released: dict[successions.GroupRef, list[ReleasedShare]] = {}
@@ -69,10 +71,12 @@ def read(
 def decrypt_quorum(
     revision: Record, group: RecordedGroup, own: Share, released: ReleasedShares, keys: release.AgentKeys
 ) -> dict[str, Share]:
-    """Decrypt and verify the released shares of one group, and return them with this agent's own, by agent ID.
+    """Decrypt and verify the secret shares that other agents of a recovery group lent to this agent for one key.
+
+    Return them together with this agent's ``own`` share, by agent ID.
 
     Raises:
-        QuorumNotReached: There are fewer than m valid shares.
+        QuorumNotReached: There are fewer valid shares than the group's threshold.
     """
     shares = {own.agent_id: own}
     members = {agent.agent_id: agent for agent in group.agents}

@@ -64,7 +64,10 @@ class HandoverHeader:
 
 
 def list_statement_keys(revisions: Sequence[Record]) -> set[StatementKey]:
-    """Return the (successor ID, signer ID) of all statements needed to decide which revisions are superseded."""
+    """List the signed statements needed to tell which revisions of an archive record a change of agents superseded.
+
+    Each is identified by the ID of the incoming recovery agent or new recovery group, and the signer's ID.
+    """
     statement_keys: set[StatementKey] = set()
     for earlier, later in _iter_revision_pairs(revisions):
         for before, after in _list_changed_groups(earlier, later):
@@ -82,14 +85,17 @@ def list_statement_keys(revisions: Sequence[Record]) -> set[StatementKey]:
 def list_resharing_statement_keys(
     old_group: RecordedGroup, group_id: str, new_agent_ids: Iterable[str]
 ) -> set[StatementKey]:
-    """Return the (group ID, signer ID) of all statements needed to decide whether a new group succeeds the old one."""
+    """List the signed statements needed to tell whether the new recovery group ``group_id`` has replaced the old one.
+
+    The result has a (group ID, signer ID) pair for every old and every new agent.
+    """
     signer_ids = list(new_agent_ids)
     signer_ids += [agent.agent_id for agent in old_group.agents]
     return {(group_id, signer_id) for signer_id in signer_ids}
 
 
 def find_superseded(revisions: Sequence[Record], statements: Statements) -> frozenset[int]:
-    """Return the numbers of one key's revisions that a signed change of agents has superseded."""
+    """Return the numbers of a key's archive record revisions that a signed change of recovery agents replaced."""
     superseded = set()
     for earlier, later in _iter_revision_pairs(revisions):
         if not _supersedes(later, earlier, statements):
@@ -104,7 +110,10 @@ def find_superseded(revisions: Sequence[Record], statements: Statements) -> froz
 
 
 def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
-    """Return whether the revisions differ in their recovery groups, and signed statements authorize every change."""
+    """Return whether a later revision of an archive record replaces an earlier one through a change of agents.
+
+    Their recovery groups must differ, and the agents' signed statements must authorize every difference.
+    """
     changes = _list_changed_groups(earlier, later)
     if not changes:
         return False
@@ -112,7 +121,7 @@ def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
 
 
 def _is_intermediate_revision(middle: Record, earlier: Record, later: Record) -> bool:
-    """Return whether ``middle`` has some, but not all, of the changes of agents from ``earlier`` to ``later``."""
+    """Return whether an archive record revision has some, but not all, agent changes from ``earlier`` to ``later``."""
     if middle.sealed_key != later.sealed_key or middle.groups in (earlier.groups, later.groups):
         return False
     if not len(earlier.groups) == len(middle.groups) == len(later.groups):
@@ -130,7 +139,7 @@ def _is_intermediate_revision(middle: Record, earlier: Record, later: Record) ->
 
 
 def _iter_revision_pairs(revisions: Sequence[Record]) -> Iterator[tuple[Record, Record]]:
-    """Yield each pair of an earlier and a later revision that have the same sealed key."""
+    """Yield each pair of an earlier and a later revision of an archive record that refer to the same encrypted key."""
     for earlier in revisions:
         for later in revisions:
             if earlier.number < later.number and earlier.sealed_key == later.sealed_key:
@@ -138,9 +147,10 @@ def _iter_revision_pairs(revisions: Sequence[Record]) -> Iterator[tuple[Record, 
 
 
 def _list_changed_groups(earlier: Record, later: Record) -> list[_GroupChange]:
-    """Return the old and new version of each recovery group whose agents or shares differ between two revisions.
+    """Return the old and new version of each recovery group that differs between two revisions of an archive record.
 
-    The list is empty if the groups also differ in number, name or key-encryption key.
+    Groups differ in their agents or secret shares. The list is empty if the groups also differ in number, name or
+    key-encryption key.
     """
     if len(earlier.groups) != len(later.groups):
         return []
@@ -154,12 +164,12 @@ def _list_changed_groups(earlier: Record, later: Record) -> list[_GroupChange]:
 
 
 def _list_replaced_agents(before: RecordedGroup, after: RecordedGroup) -> list[tuple[RecordedAgent, RecordedAgent]]:
-    """Return the old and the new agent for each share index at which two versions of a group differ."""
+    """Return the old and the new agent for each position at which two versions of a recovery group differ."""
     return [(old, new) for old, new in zip(before.agents, after.agents) if old != new]
 
 
 def _have_same_shares(before: RecordedGroup, after: RecordedGroup) -> bool:
-    """Return whether two groups have the same threshold and share values, regardless of who holds the shares."""
+    """Return whether two recovery groups have the same threshold and secret shares, regardless of who holds them."""
     return (before.threshold, before.share_digests) == (after.threshold, after.share_digests)
 
 
@@ -171,7 +181,10 @@ def get_group_id(group: RecordedGroup) -> str:
 def _is_group_change_authorized(
     revision: Record, before: RecordedGroup, after: RecordedGroup, statements: Statements
 ) -> bool:
-    """Return whether signed statements authorize the change of a revision's group, agent by agent or by resharing."""
+    """Return whether the agents' signed statements authorize changing an archive record's recovery group.
+
+    Either each replaced agent has an authorized successor, or a quorum approved a new group whose shares were verified.
+    """
     if _have_same_shares(before, after):
         replaced = _list_replaced_agents(before, after)
         if all(_is_authorized_successor(before, old, new, statements) for old, new in replaced):
@@ -190,7 +203,7 @@ def _is_group_change_authorized(
 def _is_authorized_successor(
     group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, statements: Statements
 ) -> bool:
-    """Return whether a valid handover names the new agent as the old agent's successor in this group."""
+    """Return whether the old recovery agent, or a quorum of the group, has signed that the new agent replaces them."""
     for signer in group.agents:
         for envelope in statements.get((new.agent_id, signer.agent_id), ()):
             successor = find_successor(envelope, group, old, signer, statements)
@@ -200,9 +213,9 @@ def _is_authorized_successor(
 
 
 def list_approved_groups(group: RecordedGroup, group_id: str, statements: Statements) -> list[NewGroup]:
-    """Return the new groups with this ID that a quorum of the old group has approved as its replacement.
+    """Return the new recovery groups with this ID that a quorum of the old ``group`` has approved as its replacement.
 
-    There can be several, because the group ID does not cover which agent verifies the new shares.
+    There can be several, because the group ID does not cover which agent verifies the new secret shares.
     """
     approved = []
     for signer in group.agents:
@@ -220,10 +233,10 @@ def list_approved_groups(group: RecordedGroup, group_id: str, statements: Statem
 
 
 def find_verified_share_sets(new_group: NewGroup, statements: Statements) -> Mapping[GroupRef, frozenset[str]]:
-    """Return the sets of new shares that the new group's verifying agent has signed for.
+    """Return the sets of new secret shares that a new recovery group's verifying agent has signed as correct.
 
     Returns:
-        By key ID, revision number and group name, one digest for each set: the digest of all its share digests.
+        By key ID, archive record revision and group name, one digest for each set: the digest of all its share digests.
     """
     envelopes = tuple(statements.get((new_group.agent_id, new_group.prover_id), ()))
     return _collect_verified_share_sets(
@@ -235,7 +248,10 @@ def find_verified_share_sets(new_group: NewGroup, statements: Statements) -> Map
 def _collect_verified_share_sets(
     envelopes: tuple[bytes, ...], group_id: str, prover_id: str, signing_certificate: bytes
 ) -> Mapping[GroupRef, frozenset[str]]:
-    """Verify takeover statements, and collect their digests of share sets by key ID, revision number and group name."""
+    """Return the digests of the sets of new secret shares that the verifying agent ``prover_id`` signed as correct.
+
+    Only validly signed ``envelopes`` count. The result is indexed by key ID, archive record revision and group name.
+    """
     verified: dict[GroupRef, frozenset[str]] = {}
     for share in takeover_statement.iter_verified_shares(envelopes, signing_certificate, prover_id, group_id):
         verified[share.group_ref] = verified.get(share.group_ref, frozenset()) | {share.share_digests}
@@ -243,7 +259,11 @@ def _collect_verified_share_sets(
 
 
 def is_affected(group: RecordedGroup, departing_id: str, successor: Successor | NewGroup) -> bool:
-    """Return whether a change affects the group: it has the departing agent, or the new group is yet to replace it."""
+    """Return whether a change of agents affects this recovery group.
+
+    For a single successor, the group must have the departing agent. For a whole new group, it must have the same name
+    and not yet match it.
+    """
     if isinstance(successor, NewGroup):
         return group.name == successor.name and not successor.matches_group(group)
     return any(agent.agent_id == departing_id for agent in group.agents)
@@ -252,9 +272,9 @@ def is_affected(group: RecordedGroup, departing_id: str, successor: Successor | 
 def find_successor(
     envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent, statements: Statements
 ) -> Successor | None:
-    """Return the successor whom a handover names for the departing agent, or None if the handover is not authorized.
+    """Return the recovery agent whom a signed statement names to replace ``departing``, or None if it is unauthorized.
 
-    The signer must be the departing agent, or have the approval of a quorum of the group.
+    The signer must be the departing agent, or have the approval of a quorum of the recovery group.
     """
     header = verify_handover_header(envelope, signer.signing_certificate)
     if header is None or header.agent_id != departing.agent_id or header.recipient_id:
@@ -268,7 +288,10 @@ def find_successor(
 
 @lru_cache(maxsize=32)  # an envelope has hundreds of shares and up to 600 kB, and is needed again for each key
 def verify_handover_header(envelope: bytes, signing_certificate: bytes) -> HandoverHeader | None:
-    """Verify a signed handover and return it without its shares, or None if it is malformed or has another signer."""
+    """Verify a signed transfer of secret shares; return who is replaced, by whom, and to whom shares are only lent.
+
+    Return None if it is malformed or has another signer.
+    """
     try:
         handover = Handover.verify(envelope, signing_certificate)
     except (RecoveryError, FormatError):
@@ -279,9 +302,10 @@ def verify_handover_header(envelope: bytes, signing_certificate: bytes) -> Hando
 def _has_quorum_approval(
     group: RecordedGroup, header: HandoverHeader, recipient: RecordedAgent, statements: Statements
 ) -> bool:
-    """Return whether a quorum has named this successor or new group, and released shares to this recipient for it.
+    """Return whether a quorum of a recovery group has approved the successor or new group that ``header`` names.
 
-    The recipient, who has signed the handover, counts as one vote. A lost agent has no vote.
+    An agent approves by lending their secret shares to ``recipient``, who combines them. The recipient has signed
+    ``header``, and counts as one vote. A lost agent who is being replaced has no vote.
     """
     purpose = {"agent_id": header.agent_id, "successor": header.successor, "recipient_id": recipient.agent_id}
     envelopes = {}
@@ -292,12 +316,12 @@ def _has_quorum_approval(
 
 
 def build_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
-    """Convert a recovery group from the options into the target of a resharing.
+    """Convert a recovery group from the options into the form in which agents approve it as an old group's replacement.
 
     The agents are sorted by name, so that their order in the options does not matter.
 
     Args:
-        prover_id: The ID of the new agent who verifies the new shares.
+        prover_id: The ID of the new agent who verifies the new secret shares.
         prover_layer: That agent's ML-KEM certificate as DER; empty if there is none.
     """
     agents = []

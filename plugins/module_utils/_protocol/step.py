@@ -28,4 +28,5 @@ class Step(Generic[RequestT, ReplyT, RowT]):
     """
 
     def __init__(self, name: str | None) -> None:
+        """Declare one kind of call to a module on a host; ``name`` selects it, and None is the default call."""
         self.name = name

@@ -121,11 +121,13 @@ class RecoveredKey:
 
 
 def recover_with_quorum(case: RecoveryInputs) -> RecoveredKey:
-    """Recover the key from the newest revision in which a recovery group has a quorum of valid approvals.
+    """Decrypt an archived key with the secret shares in the recovery agents' approvals, and return it.
+
+    The newest revision of its archive record in which a recovery group has a quorum of valid approvals is used.
 
     Raises:
-        QuorumNotReached: No group of any revision has m valid approvals. The message lists who has approved and who
-            still could.
+        QuorumNotReached: No group of any revision has enough valid approvals. The message lists who has approved and
+            who still could.
         ShareMismatch: No group has a quorum, and a share is invalid.
         WrongKeyRecovered: A quorum's shares decrypted something, but never this key.
     """
@@ -155,12 +157,20 @@ def recover_with_quorum(case: RecoveryInputs) -> RecoveredKey:
 
 
 def _count_approvals(case: RecoveryInputs, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
-    """Count the group's approvals that release a share of this revision, and add the invalid ones to ``problems``."""
+    """Count a recovery group's approvals of a recovery request that carry a valid secret share for this archive record.
+
+    The errors of invalid approvals are added to ``problems``.
+    """
 
     def report(agent: RecordedAgent, error: KeyopsError) -> None:
+        """Add the error in a recovery agent's approval to the list of problems, prefixed with the agent's name."""
         problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
 
     def accept(agent: RecordedAgent, approval: approvals.Approval) -> _Vote | None:
+        """Return a recovery agent's vote, with the secret share decrypted from their approval.
+
+        If the approval has no valid share for this archive record and recovery group, report any error and return None.
+        """
         failures: list[KeyopsError] = []
         for layered in approval.shares:
             try:
@@ -186,7 +196,10 @@ def _decrypt_released_share(
     approval: approvals.Approval,
     released: approvals.ReleasedShare,
 ) -> Share:
-    """Decrypt a share from an agent's approval with the ephemeral key, and verify it against the archive record."""
+    """Decrypt the secret share in a recovery agent's approval, and verify it against the archive record.
+
+    The share is encrypted to the ephemeral key that this host generated for the recovery request.
+    """
     plaintext = cms_open.decrypt_with_key(released.message, case.ephemeral_key, case.request.one_time_key)
     share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
@@ -196,10 +209,12 @@ def _decrypt_released_share(
 
 
 def _replace_post_quantum_layer(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> approvals.ReleasedShare:
-    """Return a released share with its post-quantum layer replaced by the content that the controller decrypted.
+    """Return a secret share from an agent's approval without any outer, post-quantum (ML-KEM) encryption.
+
+    The controller has already decrypted that layer; ``inner`` has the results by digest.
 
     Raises:
-        OpenError: The controller has not relayed the content whose digest the agent signed.
+        OpenError: The controller has not sent the content whose digest the agent signed.
     """
     if not released.message_digest:
         return released
@@ -209,7 +224,10 @@ def _replace_post_quantum_layer(released: approvals.ReleasedShare, inner: dict[s
 
 
 def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
-    """Return the decrypted content of a post-quantum layer, and verify it against ``digest`` unless that is empty."""
+    """Look up by digest the data from which the controller has removed the post-quantum (ML-KEM) encryption.
+
+    Raise OpenError if it is missing or does not match ``digest``, unless ``digest`` is empty.
+    """
     content = contents.get(digest, b"")
     if digest and canonical.hash_bytes(content) != digest:
         raise OpenError(
@@ -221,7 +239,10 @@ def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
 def _check_token_key_approval(
     case: RecoveryInputs, approval: approvals.Approval, released: approvals.ReleasedShare
 ) -> None:
-    """Raise unless the approval of a key from a token allows the requested target and includes the session key."""
+    """Raise unless a recovery agent's approval suffices for a key that was archived from a PKCS#11 token.
+
+    It must explicitly allow recovery to a file if that is requested, and include the session key that wraps the key.
+    """
     if not case.request.is_for_token(case.key_id) and not approval.allow_file:
         raise FileNotAllowed("the key is from a token, and the agent has not allowed recovery to a file")
     if not released.wrapped_key:
@@ -231,7 +252,10 @@ def _check_token_key_approval(
 def _decrypt_sealed_key(
     case: RecoveryInputs, record: Record, group: RecordedGroup, votes: list[_Vote], problems: list[KeyopsError]
 ) -> RecoveredKey:
-    """Combine a quorum's shares, decrypt the revision's sealed key, and verify that it is the requested key."""
+    """Combine a quorum's secret shares, decrypt the archived key with them, and verify that it is the requested key.
+
+    ``problems`` are earlier errors that did not prevent the recovery; their messages are included in the result.
+    """
     sealed_key = case.sealed_keys.get(record.sealed_key)
     if sealed_key is None:
         raise WrongKeyRecovered(f"the sealed key that record {record.number} refers to is missing from the vault")
@@ -262,7 +286,11 @@ def _decrypt_sealed_key(
 def _unwrap_for_file(
     case: RecoveryInputs, wrapping: str, blob: bytes, session_keys: tuple[tuple[str, bytes], ...]
 ) -> bytes:
-    """Unwrap a key from a token in memory, for recovery to a file, with the first agent's session key that works."""
+    """Unwrap in memory a key that was archived from a token, so that it can be recovered to a file.
+
+    ``session_keys`` has each recovery agent's name and encrypted copy of the wrapping key; the first that works is
+    used. ``wrapping`` names the mechanism, and ``blob`` is the wrapped key.
+    """
     # Imported here, because hosts whose keys are from files do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 

@@ -46,7 +46,11 @@ _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart"}
 
 
 def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
-    """Return the options of provisioned_keys, with ``keys`` and ``issuer`` replaced by one list for each module."""
+    """Split the option ``keys`` of the module provisioned_keys into one key list for each module that it runs.
+
+    Returns:
+        A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
+    """
     expanded = dict(options)
     keys = expanded.pop("keys", None)
     issuer = expanded.pop("issuer", None)
@@ -68,11 +72,13 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
 
 
 def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
-    """Return the items that apply to a module, each with only the options that the module accepts.
+    """Convert the user's list of keys (``keyops_keys``) into the option ``keys`` of one Ansible module.
+
+    Only the keys that apply to the module are returned, each with only the options that the module accepts.
 
     Args:
-        issuer: The default issuer (issuers.py). A key with an issuer has a certificate.
-        notifies: Whether key_services gets all keys, and not only those that name services or files.
+        issuer: The default certificate issuer (issuers.py). A key with an issuer has a certificate.
+        notifies: Whether the module key_services gets all keys, and not only those that name services or files.
 
     Raises:
         OptionError: An item is not a dictionary, or is invalid.
@@ -88,6 +94,12 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
 
 
 def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+    """Check the option names of the user's keys, and return the keys that apply to a module, in its format.
+
+    Args:
+        issuer: The default certificate issuer.
+        notifies: Whether the module key_services gets all keys, and not only those that name services or files.
+    """
     for item in keys:
         _check_option_names(item)
     if module == "key_services" and not notifies:
@@ -103,6 +115,7 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
 
 
 def _check_option_names(item: DeclaredKey) -> None:
+    """Raise OptionError if a key in the user's list, or its CSR settings (``request``), has an unknown option."""
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
@@ -111,6 +124,7 @@ def _check_option_names(item: DeclaredKey) -> None:
 
 
 def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
+    """Raise OptionError if any of a key's option names is not in ``known``; ``prefix`` names the parent option."""
     unknown = sorted(format_option_name(name) for name in names - known)
     if unknown:
         hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
@@ -118,10 +132,12 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
 
 
 def _get_suboptions(module: str) -> ArgumentSpec:
+    """Return the argument spec for one item of a module's option ``keys``."""
     return _MODULES[module]["keys"]["options"]
 
 
 def _normalize_item(item: DeclaredKey) -> DeclaredKey:
+    """Return a key from the user's list with its option values normalized; an OptionError names the key."""
     try:
         return typed.normalize_declared_key(item)
     except OptionError as error:
@@ -129,6 +145,10 @@ def _normalize_item(item: DeclaredKey) -> DeclaredKey:
 
 
 def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
+    """Return whether a key from the user's list is passed to this Ansible module.
+
+    For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
+    """
     if item.get("state", "present") == "absent":
         return module == "private_key"
     if module == "key_archive":
@@ -145,7 +165,10 @@ def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
 
 
 def _require_usage(item: DeclaredKey, warn: Warn) -> None:
-    """Refuse an empty usage and warn of a missing one, so that no key is silently left out of the archive."""
+    """Refuse a key whose option ``usage`` is empty, and warn if it is missing, unless archiving is turned off.
+
+    Without this check, such a key would silently be left out of the archive.
+    """
     if item.get("usage") or item.get("archive") == "never":
         return
     if "usage" in item:
@@ -157,7 +180,12 @@ def _require_usage(item: DeclaredKey, warn: Warn) -> None:
 
 
 def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
-    """Return the options that a module consumes, in the form of its argument spec."""
+    """Convert a key from the user's list into an item of one module's option ``keys``.
+
+    Args:
+        consumed: The names of the options that the module takes.
+        default_issuer: The certificate issuer for a key that names none.
+    """
     issuer = issuers.get_issuer(item, default_issuer)
     if issuer is not None:
         item = item.copy()
@@ -180,12 +208,14 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
 
 
 def _derive_csr_options(item: DeclaredKey) -> ModuleItem:
+    """Return a key's CSR settings (its option ``request``); raise OptionError if they lack the CSR file's path."""
     if not item["request"].get("path"):
         raise OptionError(f"{item.get('key')}: request: path is missing; set it to the path of the CSR file")
     return item["request"]
 
 
 def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
+    """Return the options for the module private_key that follow from a key's CSR and archiving settings."""
     options: ModuleItem = {}
     request = item.get("request", {})
 
@@ -204,6 +234,7 @@ def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
 
 
 def _derive_rotation_options(item: DeclaredKey) -> ModuleItem:
+    """Return the options for the module key_rotation that state whether a key is archived, and its CSR's path."""
     options: ModuleItem = {"archive": item.get("archive") != "never"}
     if "path" in item.get("request", {}):
         options["request"] = item["request"]["path"]

@@ -65,7 +65,13 @@ class HostPass:
     """
 
     def __init__(self, send: SendStep, items: ItemsByModule, expected_locations: list[str]) -> None:
-        """Start a pass; ``expected_locations`` are the key locations at which the vault expects an archived key."""
+        """Start batching the calls that several modules make to one managed host during one task.
+
+        Args:
+            send: Runs one call on the host.
+            items: By module name, its option ``keys``.
+            expected_locations: The paths or PKCS#11 URIs at which the archive expects the host to have a key.
+        """
         self.items = dict(items)
         self.stored: dict[str, str] = {}
         self._send = send
@@ -74,27 +80,43 @@ class HostPass:
         self._pending_receipts: list[ModuleStep] = []
 
     def bind(self, module: str) -> SendStep:
-        """Return the transport for this module's entry file."""
+        """Return the function with which this module's controller-side code runs its steps on the host, in batches."""
         return partial(self._run_step, module)
 
     def take_inspection(self, module: str) -> AnyHostReply | None:
-        """Remove and return the latest inspection for a module. Without one, the module calls the host itself."""
+        """Remove and return the read-only report on the host's state that an earlier call fetched for this module.
+
+        If there is none, return None; the module then calls the host itself.
+        """
         return self._inspections.pop(module, None)
 
     def exclude_keys(self, keys: Mapping[str, str], modules: Sequence[str]) -> None:
-        """Remove the items with these key locations from the later steps of these modules."""
+        """Make these modules skip some keys from now on, and discard all cached reports on the host's state.
+
+        ``keys`` is a mapping whose dictionary keys are the paths or PKCS#11 URIs to skip.
+        """
         for module in modules:
             self.items[module] = [item for item in self.items[module] if item["key"] not in keys]
         self._inspections.clear()
 
     def finish(self) -> None:
-        """Deliver the receipts that no other call has carried."""
+        """Send the host any archive receipts (confirmations that a key is archived) that are still queued."""
         if self._pending_receipts:
             self._send_batch([], {})
 
     def _run_step(
         self, module: str, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
     ) -> AnyHostReply:
+        """Run one step of a module on the host, and return the host's reply.
+
+        The same call fetches and caches the host's state for the modules that run next. A step that only writes
+        archive receipts is queued for the next call instead.
+
+        Args:
+            relay: The data that is sent to the host with the step.
+            predicting: Whether the step runs in check mode.
+            option_overrides: Only ``keys`` is used; it replaces the module's list of keys.
+        """
         requested = ModuleStep(module=module, step=step, relay=relay, predict=predicting)
         if step == key_archive.RECEIPT.name:
             self._defer_receipts(requested, relay)
@@ -113,12 +135,13 @@ class HostPass:
         return reply
 
     def _defer_receipts(self, step: ModuleStep, request: key_archive.ReceiptRequest) -> None:
-        """Queue receipts for the next call, since they need no reply."""
+        """Queue archive receipts (confirmations that a key is archived) for the next host call; they need no reply."""
         self._pending_receipts.append(step)
         for receipt in request["receipts"]:
             self.stored[receipt["key_id"]] = receipt["sealed_key"]
 
     def _build_inspection(self, module: str) -> ModuleStep:
+        """Return the read-only step that reports the host's current state for this module."""
         step, predicts = _INSPECTIONS[module]
         relay = None
         if module == "key_archive":
@@ -126,12 +149,13 @@ class HostPass:
         return ModuleStep(module=module, step=step, relay=relay, predict=predicts)
 
     def _send_batch(self, steps: list[ModuleStep], items: ItemsByModule) -> list[AnyHostReply]:
-        """Run the pending receipts and these steps, and return the steps' replies up to a failed inspection.
+        """Run the queued writes of archive receipts and these module steps in one host call; return the steps' replies.
 
-        Only the items of these steps are sent, because items contain passphrases.
+        The steps after the first only inspect the host, and the replies end before the first of them that fails. Only
+        the key lists in ``items`` are sent, because they contain passphrases.
 
         Raises:
-            HostFailed: A receipt or the first step failed.
+            HostFailed: Writing a receipt, or the first step, failed.
         """
         receipts = self._pending_receipts
         self._pending_receipts = []
@@ -154,5 +178,6 @@ class HostPass:
 
 
 def _convert_reply(answer: ModuleReply, warnings: Sequence[str]) -> AnyHostReply:
+    """Convert one module's part of a batched host call into the reply of a single call, adding these warnings."""
     returned = {name: value for name, value in answer.items() if name != "relay"}
     return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], add_warnings(returned, warnings))

@@ -68,7 +68,10 @@ class RotationCriteria:
     policy: Policy | None = field(default=None, repr=False)
 
     def is_near_end(self, start: datetime.datetime, end: datetime.datetime) -> bool:
-        """Return whether a validity or usage period is close enough to its end to require a replacement."""
+        """Return whether a certificate's validity or a key's usage period ends soon enough to require a replacement.
+
+        Soon means within the configured lead time (``ahead``), but at most within the last third of the period.
+        """
         lead_time = min(self.ahead, (end - start) / 3)
         return end - lead_time <= self.now
 
@@ -76,12 +79,16 @@ class RotationCriteria:
 def plan(
     row: AdvisedRow, item: KeyItem, criteria: RotationCriteria, history: KeyHistory, needs_revocation: bool = False
 ) -> Row:
-    """Decide whether a key is due for rotation and which predecessors may be removed, and return its result row.
+    """Decide whether a key is due for rotation, and which of the old keys that it replaced may be removed.
 
     Args:
         row: The host's description of the key, validated by rotation_rows.py, with any ACME renewal information.
         item: The key's options.
-        needs_revocation: From the verdict on the successor's certificate, if there is one.
+        history: The archive's data on the host's keys: their generation times, and which are archived or banned.
+        needs_revocation: Copied to the result; it comes from validating the replacement key's certificate, if any.
+
+    Returns:
+        The key's entry in the results of the module key_rotation_info.
     """
     generation_time = _find_generation_time(row, history)
     key_reasons: list[str] = []
@@ -115,7 +122,7 @@ def plan(
 
 
 def _find_generation_time(row: InspectionRow, history: KeyHistory) -> datetime.datetime | None:
-    """Return when the key was generated according to the vault, or else its modification time on the host."""
+    """Return when a key was generated according to the archive, or else its modification time on the host."""
     if row["key_id"] and row["key_id"] in history.generation_times:
         return history.generation_times[row["key_id"]]
     if row["modified"]:
@@ -126,7 +133,10 @@ def _find_generation_time(row: InspectionRow, history: KeyHistory) -> datetime.d
 def _plan_predecessor(
     old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
 ) -> OldKeyRow:
-    """Return an old key's result row, which states whether it is due for removal."""
+    """Describe an old key that rotation has replaced, for the module's result: does it only sign, and may it go?
+
+    ``row`` is the host's description of the current key.
+    """
     return {
         "key": old["key"],
         "key_id": old["key_id"],
@@ -137,12 +147,12 @@ def _plan_predecessor(
 
 
 def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
-    """Return whether an old key has only signed: the host has no evidence of encryption, and the vault no archive."""
+    """Return whether a replaced key only signs: the host saw no use for encryption, and it is not archived."""
     return old["signs"] and old["key_id"] not in archived
 
 
 def list_warnings(row: InspectionRow, history: KeyHistory) -> Iterator[str]:
-    """Yield a warning for each old key that the operator must handle, because no rotation removes it."""
+    """Yield a warning for each replaced key on the host that no rotation removes, and the operator must handle."""
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
@@ -153,7 +163,7 @@ def list_warnings(row: InspectionRow, history: KeyHistory) -> Iterator[str]:
 def _find_key_reasons(
     row: InspectionRow, item: KeyItem, criteria: RotationCriteria, generation_time: datetime.datetime
 ) -> Iterator[str]:
-    """Yield the reasons why the key itself must be replaced."""
+    """Yield the reasons why a key must be replaced, and not only its certificate: by request, age or algorithm."""
     if row["key_id"] in criteria.key_ids:
         yield "its key ID was named"
     if criteria.before and generation_time < criteria.before:
@@ -186,15 +196,16 @@ def _find_certificate_reasons(row: AdvisedRow, item: KeyItem, criteria: Rotation
 
 
 def may_split_shared_key(planned: Row, item: KeyItem) -> bool:
-    """Return whether a nonsigning key is due whose rotation needs the operator's consent if other hosts share it.
+    """Return whether an encryption key is due for rotation, and must first be checked for use on other hosts.
 
-    After the rotation, those hosts could not decrypt the data that is encrypted to this host's new key.
+    After the rotation, those hosts could not decrypt the data that is encrypted to this host's new key. The operator
+    can consent to that with the option ``split_shared``; the result is then False.
     """
     return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
 
 
 def block_if_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]]) -> Row:
-    """Return the result row, with the state ``shared`` instead of ``due`` if another host uses the same key.
+    """Return a key's rotation plan, with the state ``shared`` instead of ``due`` if another host uses the same key.
 
     Args:
         keys_by_host: For each other host, the IDs of the archived keys that are expected there, by path.
@@ -211,7 +222,10 @@ def block_if_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]])
 
 
 def _is_in_use(key_id: str, key_ids_by_path: Mapping[str, str]) -> bool:
-    """Return whether a host has the key other than as a predecessor, whose path includes the start of its key ID."""
+    """Return whether a host has this key as a current key, and not only as an old key that rotation has replaced.
+
+    An old key is recognised by its path, which includes the start of its key ID.
+    """
     predecessor_suffix = f".{key_id[:16]}"
     for path, expected_id in key_ids_by_path.items():
         if expected_id == key_id and predecessor_suffix not in path:
@@ -222,10 +236,11 @@ def _is_in_use(key_id: str, key_ids_by_path: Mapping[str, str]) -> bool:
 def _is_due_for_removal(
     old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
 ) -> bool:
-    """Return whether an old decryption key is due for removal. removal_check.py must also agree.
+    """Return whether a decryption key that rotation has replaced is due for removal from the host.
 
-    Its retention period must have expired, another key must be in use, and no rotation may be in progress. An old
-    signing key is never due: either the step ``announced`` destroys it, or the operator needs it for a rollback.
+    Its retention period must have expired, another key must be in use, and no rotation may be in progress.
+    removal_check.py must also agree. An old signing key is never due: either the rotation's step ``announced``
+    destroys it, or the operator needs it for a rollback.
     """
     if only_signs(old, history.archived) or not _is_fully_replaced(old, row):
         return False
@@ -242,7 +257,7 @@ def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
 def _has_retention_expired(
     old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
 ) -> bool:
-    """Return whether the option ``keep`` or the policy's recipient usage period has expired for an old key."""
+    """Return whether a replaced key has outlived the option ``keep`` or the policy's ``recipient_usage_period``."""
     if criteria.keep and old["replaced"]:
         keep_until = times.add_period(times.parse(old["replaced"]), criteria.keep)
         if keep_until <= criteria.now:

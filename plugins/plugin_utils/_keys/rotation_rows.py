@@ -76,12 +76,13 @@ class CheckedRow(InspectionRow, total=False):
 def check_inspection_rows(
     items: Sequence[KeyItem], policy: object, reply: HostReply[InspectionReply, InspectionRow]
 ) -> list[CheckedRow]:
-    """Validate and return the rows in which the host describes its keys, their successors and their predecessors.
+    """Validate and return the host's description of each key to rotate, with its replacement key and its old keys.
 
-    A successor with a certificate gets a ``verdict``, and the state ``waiting`` if the certificate is invalid.
+    If a replacement key has a certificate, the result of validating it is added as ``verdict``. An invalid certificate
+    changes the state to ``waiting``.
 
     Raises:
-        FormatError: The rows are malformed.
+        FormatError: The host's reply is malformed.
     """
     rows = _check_rows(items, reply, _check_inspection_row)
     return [_add_verdict(policy, reply, item, row) for item, row in zip(items, rows)]
@@ -90,7 +91,10 @@ def check_inspection_rows(
 def _add_verdict(
     policy: object, reply: HostReply[InspectionReply, InspectionRow], item: KeyItem, row: InspectionRow
 ) -> CheckedRow:
-    """Return a copy of the row, with the result of validating the successor key's certificate if there is one."""
+    """Copy the host's description of a key, adding the validation result for its replacement key's certificate.
+
+    This applies only to a replacement that is ``ready`` and has a certificate; an invalid one makes it ``waiting``.
+    """
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
     verdict = successor_certificates.validate(policy, reply, item, row)
@@ -99,28 +103,34 @@ def _add_verdict(
 
 
 def check_result_rows(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
-    """Validate and return the host's result rows of the rotation steps ``switch`` and ``announced``.
+    """Validate and return the host's per-key results of the key rotation steps ``switch`` and ``announced``.
 
     Raises:
-        FormatError: The rows are malformed.
+        FormatError: The results are malformed.
     """
     return _check_rows(items, reply, _check_result_row)
 
 
 def get_next_key_id(row: InspectionRow) -> str:
-    """Return the successor's key ID; ``check_inspection_rows`` has verified that a waiting or ready key has one."""
+    """Return the ID of the replacement key from the host's validated description of a key that is being rotated.
+
+    ``check_inspection_rows`` has verified that there is one in the states ``waiting`` and ``ready``.
+    """
     return cast(str, row["next_key_id"])
 
 
 def get_key_ids(row: Row) -> tuple[str, str]:
-    """Return the new and the old key ID; ``check_result_rows`` has verified that a changed row has both."""
+    """Return the new and the old key ID from the host's result for a rotated key.
+
+    ``check_result_rows`` has verified that a result that is marked as changed has both.
+    """
     return cast(str, row["key_id"]), cast(str, row["old_key_id"])
 
 
 def _check_rows(
     items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
 ) -> list[_RowT]:
-    """Return the reply's rows; raise FormatError unless each is valid and they match the task's keys in order."""
+    """Return the host's per-key results; raise FormatError unless each is valid and they match ``items`` in order."""
     with explain_malformed_reply("its keys"):
         for row in reply.results:
             check_row(row)
@@ -143,7 +153,7 @@ def _check_inspection_row(row: Any) -> None:
 
 
 def _check_result_row(row: Any) -> None:
-    """Raise FormatError unless a result row is well-formed, and has the new and the old key ID if it is changed."""
+    """Raise FormatError unless the host's rotation result for a key is well-formed, with both key IDs if changed."""
     _check_members(row, _RESULT_FIELDS, _RESULT_NULLABLE)
     lacks_key_id = row["key_id"] is None or row["old_key_id"] is None
     if row["state"] not in _REQUIRED_BY_STATE or (row["changed"] and lacks_key_id):
@@ -151,7 +161,12 @@ def _check_result_row(row: Any) -> None:
 
 
 def _check_members(row: Any, fields: Mapping[str, type], nullable_strings: Iterable[str]) -> None:
-    """Raise FormatError unless the row has exactly these members and types, with valid digests and times."""
+    """Raise FormatError unless a dictionary from the host has exactly these fields, with valid digests and times.
+
+    Args:
+        fields: The types of the fields that are never None.
+        nullable_strings: The names of the fields that are a string or None.
+    """
     types = dict(fields)
     without_none = dict(row) if isinstance(row, dict) else row
     for name in nullable_strings:

@@ -84,10 +84,12 @@ class Agenda:
 
 
 def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
-    """Compare the vault with the inventory's recovery groups, and return the letters and other work that are due.
+    """Compare the key archive with the inventory's recovery groups, and return the work that is due.
+
+    The work consists of letters (task files for recovery agents) and of steps for the controller. Nothing is written.
 
     Args:
-        unfreezing: By key ID, the steps with which the officer has requested to unfreeze a key.
+        unfreezing: By key ID, the operator's requests to lift the block on recovering a key.
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
@@ -112,6 +114,7 @@ class _AgendaBuilder:
     """Reads the vault and fills an agenda, one kind of work at a time."""
 
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
+        """Read the state of all archived keys, check the agent names in ``groups``, and start an empty to-do list."""
         self._vault = vault
         self._groups = {desired.group.name: desired for desired in groups}
         self._survey = read_survey(vault, [desired.option for desired in groups])
@@ -154,7 +157,7 @@ class _AgendaBuilder:
                 yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
 
     def describe_unrecoverable_keys(self) -> list[str]:
-        """Return a problem message for each reason why archived keys are damaged or have no quorum."""
+        """Return a message for each reason why archived keys are damaged or lack enough agents to recover them."""
         causes: Counter[str] = Counter()
         for status in self._survey.keys.values():
             if status.needs_attention and status.obstacle in (NO_QUORUM, DAMAGED):
@@ -167,7 +170,10 @@ class _AgendaBuilder:
         return problems
 
     def add_agent_changes(self) -> bool:
-        """Add the next step of each change of recovery agents to the agenda, and return whether there is any change."""
+        """Add the next step of each pending change of recovery agents to the to-do list; return whether there is any.
+
+        A change is pending where archive records have other agents, or another threshold, than the inventory.
+        """
         changeable = self._select_changeable_revisions()
         differences = change_plan.find_outdated_groups(self._groups, changeable)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
@@ -187,7 +193,10 @@ class _AgendaBuilder:
         return bool(changes)
 
     def _add_next_round(self, change: change_plan.AgentChange) -> None:
-        """Add the letters that a change of agents needs next, or its completion if it has all its signatures."""
+        """Add the next letters (task files for recovery agents) of a change of agents to the to-do list.
+
+        If all agents have already signed their part, add the controller's step that completes the change instead.
+        """
         rounds = ChangeRounds(self._vault, change, self._valid, self.agenda.due_letters)
         needs_letters = rounds.add_next_letters()
         if needs_letters:
@@ -200,7 +209,10 @@ class _AgendaBuilder:
         self.agenda.completions.append(completion)
 
     def _describe_written_off(self) -> list[str]:
-        """Return a note if former agents still form a quorum for written-off keys, and otherwise an empty list."""
+        """Return a message if former recovery agents could still decrypt keys that were declared unrecoverable.
+
+        The result is a list with that one message, or an empty list.
+        """
         former_names: set[str] = set()
         for key_id in self._written_off:
             former_names.update(self._survey.keys[key_id].former_quorum)
@@ -211,9 +223,10 @@ class _AgendaBuilder:
         return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
 
     def _select_changeable_revisions(self) -> ValidRevisions:
-        """Return the revisions in use, except those of written-off keys and of obsolete archives.
+        """Return the current revisions of the archive records to which a change of recovery agents applies.
 
-        No quorum can hand over the shares of the excluded revisions, and they need no handover.
+        Left out are keys that were declared unrecoverable, and obsolete archives whose recovery group has lost its
+        quorum. No quorum can transfer their secret shares, and they need no transfer.
         """
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
         changeable: ValidRevisions = {}
@@ -223,10 +236,10 @@ class _AgendaBuilder:
         return changeable
 
     def add_revision_retirements(self) -> None:
-        """Add the letters for retiring archives whose recovery group has lost its quorum.
+        """Add to the to-do list the destruction of old archives whose recovery group has lost its quorum.
 
-        The new agents must verify their shares. All old agents are notified, so that one who is not really lost can
-        object.
+        The new recovery agents get a letter (a task file), because they must verify their secret shares. All old
+        agents get one too, so that one who is not really lost can object.
         """
         roster = self._survey.roster
         self.agenda.revision_retirements = revision_retirement.read(self._vault, self._obsolete, roster)
@@ -252,10 +265,11 @@ class _AgendaBuilder:
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
     def add_open_requests(self) -> None:
-        """Add the letters for open recovery requests and decisions, and the alarms in the event log.
+        """Add the recovery requests and other proposals that await the recovery agents' approval to the to-do list.
 
-        The codes of these letters are not shown to the officer. Any holder of a vault credential can store a request,
-        so the requester must call the agents.
+        Each awaited agent gets a letter (a task file). The digits that authenticate these letters by telephone are not
+        shown to the operator: any holder of a vault credential can store a request, so the requester must call the
+        agents. The event log's alarms about archived keys that seem to sign are collected too.
         """
         events = activity.read_events(self._vault)
         self.agenda.logged_alarms = alarms.find_in_events(events)
@@ -285,7 +299,14 @@ class _AgendaBuilder:
             )
 
     def _add_vote(self, row: OpenRow, step_name: str, key_ids: Sequence[str], title: str, playbook: str) -> None:
-        """Add a recovery request or decision to the plan, with a letter to each agent whose approval is awaited."""
+        """Add a recovery request or other proposal to the to-do list, with a task letter to each agent yet to approve.
+
+        Args:
+            row: The request's ID, the number of approvals that it still needs, and the awaited recovery agents.
+            step_name: What the agents are asked to do: ``approve`` or ``decide``.
+            title: The request's name in messages.
+            playbook: The playbook and arguments to run once it is approved.
+        """
         if row["needed"]:
             state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
             self.agenda.plan.append(f"{title} {state}.")
@@ -297,7 +318,10 @@ class _AgendaBuilder:
                 add_due_letter(self.agenda.due_letters, recorded, Step(step_name, row["id"]), key_ids)
 
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
-        """Add a letter to each agent who has yet to approve unfreezing a key. Skip steps that are out of date."""
+        """Add a task letter for each recovery agent who has yet to approve lifting the block on recovering a key.
+
+        ``steps`` are the requests to lift such blocks. Those whose block is gone or has changed are skipped.
+        """
         for step in steps:
             if step.key_id not in self._valid:
                 continue
@@ -319,7 +343,7 @@ class _AgendaBuilder:
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
     def add_due_proofs(self) -> None:
-        """Add a letter to each agent who holds shares and has not recently proven that they can decrypt them."""
+        """Add a task letter for each recovery agent who has not recently proven that they can decrypt their shares."""
         cutoff = times.format_time(times.now() - _PROOF_INTERVAL)
         roster = self._survey.roster
         due_agents = {agent for agent in roster.agents if _is_proof_due(agent, cutoff)}
@@ -337,7 +361,11 @@ class _AgendaBuilder:
             add_due_letter(self.agenda.due_letters, holder, Step("prove"), key_ids)
 
     def add_share_destruction(self) -> None:
-        """Add the destruction of shares that are no longer needed, and the letters for the decision about it."""
+        """Add to the to-do list the destruction of secret shares that are no longer needed, and the agents' vote on it.
+
+        The vote starts only if there are no open problems, and the recovery agents who hold the replacement shares
+        have proven that they can decrypt them.
+        """
         old_shares = self._find_old_shares()
         if not old_shares:
             return
@@ -353,7 +381,7 @@ class _AgendaBuilder:
             self._add_destruction_votes(old_shares, old_shares.decision_id)
 
     def _find_old_shares(self) -> ShareRetirement | None:
-        """Return the next set of unneeded shares whose destruction a quorum can approve, or None."""
+        """Return the next set of unneeded secret shares whose destruction the recovery agents can approve, or None."""
         # No quorum can decide about these keys yet, or ever. They must not hold up the others.
         undecidable = self._written_off.union(archive.key_id for archive in self._obsolete)
         valid: ValidRevisions = {}
@@ -365,10 +393,10 @@ class _AgendaBuilder:
         return retirement.find_shares_to_destroy(self._vault, valid, in_use)
 
     def _add_destruction_votes(self, old_shares: ShareRetirement, decision_id: str) -> None:
-        """Record whether the decision to destroy old shares is approved, and add letters for the missing approvals.
+        """Note whether the recovery agents have voted to destroy old secret shares; add task letters for missing votes.
 
-        Every agent who holds a replacement share is asked. The other members of these agents' groups are asked only
-        until the decision has a quorum.
+        Every agent who holds a replacement share is asked. The other members of these agents' recovery groups are
+        asked only until the vote has a quorum.
         """
         key_ids = [target.key_id for target in old_shares.targets]
         in_use = {key_id: self._in_use[key_id] for key_id in key_ids}
@@ -394,7 +422,7 @@ class _AgendaBuilder:
                 self.agenda.codes[decision_id] = "destroying old shares"
 
     def _read_target_key_ids(self, decision_id: str) -> list[str]:
-        """Return the IDs of the keys that a decision is about."""
+        """Return the IDs of the archived keys affected by a proposal on which the recovery agents vote."""
         decision = decisions.read(self._vault, decision_id)
         key_ids: list[str] = []
         for page in decisions.read_targets(self._vault, decision):
@@ -402,7 +430,10 @@ class _AgendaBuilder:
         return key_ids
 
     def _list_voters(self, key_ids: Iterable[str]) -> list[tuple[RecordedAgent, Agent]]:
-        """Return the current agents of these keys who can approve, each as a record and as the inventory lists them."""
+        """Return the recovery agents of these keys who are still in the inventory and able to sign approvals.
+
+        Each is a pair of the agent's entry in the archive record and their entry in the inventory.
+        """
         distinct: dict[tuple[str, str], RecordedAgent] = {}
         for key_id in key_ids:
             for recorded in records.list_agents(self._in_use.get(key_id, ())):
@@ -417,7 +448,10 @@ class _AgendaBuilder:
 
 
 def _is_proof_due(agent: Agent, cutoff: str) -> bool:
-    """Return whether an agent who is not lost lacks a passed proof that is newer than the cutoff time."""
+    """Return whether a recovery agent must prove again that they can decrypt their secret shares.
+
+    That is so unless the agent is reported as lost, or has passed this test after the time ``cutoff``.
+    """
     if agent.is_lost:
         return False
     has_recent_proof = agent.proof and agent.is_proven and agent.proof.created > cutoff

@@ -69,9 +69,13 @@ class Part:
 
 
 def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
-    """Write a letter or reply as armoured text files with mode 0600, and return their paths.
+    """Write a message to or from a recovery agent as base64 text files with mode 0600, and return their paths.
 
     The file is ``PATH.txt``. A large message is split into ``PATH.1of2.txt`` and so on.
+
+    Args:
+        kind: ``LETTER`` (to an agent) or ``REPLY`` (from an agent).
+        greeting: The readable text at the top of each file.
     """
     packed = _pack(message)
     offsets = range(0, len(packed), PART_LIMIT)
@@ -111,7 +115,10 @@ def _pack(message: Message) -> bytes:
 
 
 def read_parts(kind: str, path: str) -> list[Part]:
-    """Return the decoded blocks of a letter or reply in a text file or a saved mail.
+    """Decode the base64 blocks of a message to or from a recovery agent, in a text file or a saved mail.
+
+    Args:
+        kind: ``LETTER`` (to an agent) or ``REPLY`` (from an agent).
 
     Raises:
         FileError: The file cannot be read, or is too large.
@@ -138,7 +145,7 @@ def _decode_mail_bodies(mail: bytes) -> bytes:
 
 
 def _find_parts(kind: str, content: bytes) -> list[Part]:
-    """Decode all armoured blocks of this kind in a text. Raise FormatError if there is none, or one is damaged."""
+    """Decode all ``BEGIN KEYOPS <kind>`` blocks in a text. Raise FormatError if there is none, or one is damaged."""
     begin_marker = f"BEGINKEYOPS{kind}".encode()
     end_marker = f"ENDKEYOPS{kind}".encode()
     preamble, *blocks = _keep_base64_characters(content).split(begin_marker)
@@ -160,7 +167,7 @@ def _keep_base64_characters(content: bytes) -> bytes:
 
 
 def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
-    """Return the error message for a text that has no marker of the expected kind, letter or reply."""
+    """Return the error message for a text that lacks the BEGIN marker of the expected kind, ``LETTER`` or ``REPLY``."""
     other_kind = REPLY if expected_kind == LETTER else LETTER
     if f"BEGINKEYOPS{other_kind}".encode() in text:
         return f"it is a {other_kind.lower()}, not a {expected_kind.lower()}"
@@ -183,7 +190,7 @@ def _decode_block(text: bytes) -> Part:
 
 
 def join_parts(parts: Sequence[Part]) -> Message:
-    """Reassemble a letter or reply from its parts, which may be in any order.
+    """Reassemble a message to or from a recovery agent from its numbered parts, which may be in any order.
 
     Raises:
         FormatError: The parts are from several messages, a part is missing, or the message cannot be decompressed.

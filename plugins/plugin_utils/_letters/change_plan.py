@@ -47,7 +47,7 @@ class DesiredGroup:
 
     @property
     def successors(self) -> dict[str, str | None]:
-        """By the name of each departing agent, the name of the declared successor, or None for no successor."""
+        """By the name of each departing recovery agent, the replacement whom the inventory names, or None for none."""
         declared = self.option["successors"] or {}
         successors: dict[str, str | None] = {}
         for departing, successor in declared.items():
@@ -55,20 +55,26 @@ class DesiredGroup:
         return successors
 
     def has_member(self, agent: RecordedAgent) -> bool:
-        """Return whether a member of this group has both the encryption and the signing key of a recorded agent."""
+        """Return whether this recovery group of the inventory includes an agent whom an archive record lists.
+
+        A member must have both the same encryption key and the same signing key; names do not matter.
+        """
         key_ids = (agent.agent_id, _get_signer_id(agent.signing_certificate))
         return any((member.agent_id, member.signer_id) == key_ids for member in self.group.agents)
 
     def matches(self, group: RecordedGroup) -> bool:
-        """Return whether a recorded group has the same threshold and members as this group, whatever its name."""
+        """Return whether an archive record's recovery group has this inventory group's threshold and members.
+
+        The groups' names are not compared.
+        """
         return self.has_size_of(group) and all(self.has_member(agent) for agent in group.agents)
 
     def has_size_of(self, group: RecordedGroup) -> bool:
-        """Return whether a recorded group has the same threshold and number of agents as this group."""
+        """Return whether an archive record's recovery group has this inventory group's threshold and member count."""
         return group.threshold == self.group.threshold and len(group.agents) == len(self.group.agents)
 
     def build_enrolments(self, *agents: RecoveryAgent) -> tuple[Enrolment, ...]:
-        """Return the names and PEM certificates of these members for a letter, sorted by name."""
+        """Return the names and PEM certificates of these recovery agents as the inventory has them, sorted by name."""
         options_by_name = {option["name"]: option for option in self.option["agents"]}
         enrolments = []
         for name in sorted(agent.name for agent in agents):
@@ -113,14 +119,14 @@ class AgentChange:
     is_next: bool = True
 
     def collect_incoming_ids(self) -> set[str]:
-        """Return the IDs of the agents who receive shares in this change and have none in the old group."""
+        """Return the IDs of the recovery agents who get secret shares in this change, and were not in the old group."""
         new_agents = [self.receiver] if self.leaving else self.difference.desired.group.agents
         new_ids = {agent.agent_id for agent in new_agents}
         old_ids = {agent.agent_id for agent in self.difference.group.agents}
         return new_ids - old_ids
 
     def describe(self) -> str:
-        """Describe all rounds of this change of agents, and its risk, for the officer."""
+        """Describe for the operator who does what in this change of recovery agents, and its security risk."""
         new_group = self.difference.desired.group
         receiver = self.receiver.name
         key_ids = {key_id for key_id, _number, _group_name in self.difference.group_refs}
@@ -142,7 +148,10 @@ class AgentChange:
         return f"{subject}: reshare to {new_group.threshold} of {len(new_group.agents)}. {first_round}{rounds} {risk}"
 
     def _describe_contributions(self) -> str:
-        """Return a sentence about the agents who must first contribute shares, or "" if one share is a quorum."""
+        """Return a sentence naming the recovery agents who must send their secret shares to the one who combines them.
+
+        The result is empty if the threshold is 1, so that no other agent's share is needed.
+        """
         needed = self.difference.group.threshold - 1
         if needed < 1:
             return ""
@@ -153,7 +162,7 @@ class AgentChange:
 
 
 def find_outdated_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevisions) -> list[OutdatedGroup]:
-    """Return the recovery groups in these revisions that differ from the inventory's group of the same name.
+    """Return the recovery groups in current archive records that differ from the inventory's group of the same name.
 
     ``explain_unlisted_groups`` handles the groups whose names the inventory lacks.
     """
@@ -181,9 +190,9 @@ def find_outdated_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevis
 
 
 def explain_unlisted_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevisions) -> tuple[list[str], list[str]]:
-    """Return problems and notes about the recovery groups in use whose names the inventory lacks.
+    """Return problem messages and notices about recovery groups that archive records have, but the inventory lacks.
 
-    A group that was dropped from keys that have other groups gets a note. A group that was renamed is a problem,
+    A group that was dropped from keys that have other groups gets a notice. A group that was renamed is a problem,
     unless only its name has changed.
     """
     affected_keys: dict[tuple[str, bool], set[str]] = {}
@@ -207,7 +216,7 @@ def explain_unlisted_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRe
 def _find_unlisted_groups(
     desired: Mapping[str, DesiredGroup], groups: Sequence[RecordedGroup]
 ) -> list[tuple[str, bool]]:
-    """Describe each of a revision's recovery groups that the inventory lacks, and state whether it seems renamed."""
+    """Describe each of an archive record's recovery groups that the inventory lacks, with whether it seems renamed."""
     recorded_names = {group.name for group in groups}
     candidates = [candidate for name, candidate in desired.items() if name not in recorded_names]
 
@@ -222,12 +231,15 @@ def _find_unlisted_groups(
 
 
 def _has_common_agent(group: RecordedGroup, candidates: Iterable[DesiredGroup]) -> bool:
-    """Return whether any agent of a recorded group is a member of any of these groups of the inventory."""
+    """Return whether any agent of an archive record's recovery group is in any of these groups of the inventory."""
     return any(candidate.has_member(agent) for candidate, agent in product(candidates, group.agents))
 
 
 def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[list[AgentChange], list[str]]:
-    """Choose a handover, repair or resharing for each outdated recovery group.
+    """Choose how to update each recovery group whose agents or threshold in the archive differ from the inventory.
+
+    A departing agent hands their secret shares to a successor, a quorum reconstructs a lost agent's shares, or a quorum
+    creates new shares for the whole group. ``roster`` lists the current agents.
 
     Returns:
         The changes, and a problem message for each difference that no procedure can resolve.
@@ -259,7 +271,10 @@ def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[
 
 
 def _collect_lost_ids(differences: Sequence[OutdatedGroup], roster: Roster) -> set[str]:
-    """Return the IDs of the current agents who cannot approve, and of the former agents who are reported as lost."""
+    """Return the IDs of the recovery agents who cannot take part in changing these recovery groups.
+
+    These are current and former agents who are reported as lost, and current ones who failed to decrypt their shares.
+    """
     lost_ids = {agent.agent_id for agent in roster.agents if not agent.can_approve}
     for difference in differences:
         lost_names = difference.desired.option["lost"] or ()
@@ -283,9 +298,9 @@ def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
 
 
 def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
-    """Raise RecoveryGroupError if a change would send shares to another agent than the inventory's ``recipient``.
+    """Raise RecoveryGroupError if another agent than the inventory's ``recipient`` would combine the secret shares.
 
-    The recipient's machine could decrypt every key, so no other agent is substituted.
+    The machine that combines them could decrypt every key, so no other agent is substituted.
     """
     for change in changes:
         if not change.helpers or not change.is_next:
@@ -300,12 +315,13 @@ def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
 
 
 def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryAgent]:
-    """Return the successor of each departing agent, or an empty mapping if agents are not replaced one for one.
+    """Map each agent who leaves a recovery group to their replacement; empty unless agents are replaced one for one.
 
-    The successor is the declared one, otherwise a new agent of the same name, and otherwise the next in name order.
+    The replacement is the one named in the option ``successors``, otherwise a new agent of the same name, and otherwise
+    the next new agent in name order.
 
     Raises:
-        RecoveryGroupError: A declared successor would have two shares.
+        RecoveryGroupError: An agent named in ``successors`` would have two secret shares.
     """
     desired = difference.desired
     old_agents = difference.group.agents
@@ -344,9 +360,10 @@ def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryA
 def _plan_successions(
     difference: OutdatedGroup, pairing: Mapping[RecordedAgent, RecoveryAgent], lost_ids: Set[str]
 ) -> list[AgentChange]:
-    """Plan a handover for each departing agent, and a repair for each lost one.
+    """Plan how each departing recovery agent's secret shares reach the successor whom ``pairing`` names.
 
-    All handovers run at once. The repairs follow, one after the other.
+    Available agents hand over their own shares, all at once. Then the other agents reconstruct the shares of the lost
+    ones (``lost_ids``), one after the other.
     """
     feasible = {old: new for old, new in pairing.items() if new.agent_id not in lost_ids}
     changes = []
@@ -362,7 +379,10 @@ def _plan_successions(
 
 
 def _plan_resharing(difference: OutdatedGroup, lost_ids: Set[str]) -> list[AgentChange]:
-    """Plan a resharing in which different agents create and verify the shares. Return no change if it is impossible."""
+    """Plan new secret shares for a whole recovery group, which an old agent creates and a different new agent verifies.
+
+    Return a list with that one change, or an empty list if it is impossible without the agents in ``lost_ids``.
+    """
     desired = difference.desired
     helpers = _choose_helpers(difference, lost_ids)
     if any(agent.agent_id in lost_ids for agent in desired.group.agents):  # each new agent must take their shares
@@ -378,9 +398,9 @@ def _plan_resharing(difference: OutdatedGroup, lost_ids: Set[str]) -> list[Agent
 
 
 def _choose_helpers(difference: OutdatedGroup, lost_ids: Set[str]) -> tuple[RecordedAgent, ...]:
-    """Return the old agents who are to contribute shares, the preferred recipient first; or none without a quorum.
+    """Return the old recovery agents whose secret shares are to be combined, or none if they would be no quorum.
 
-    Departing agents are included only if the remaining agents are too few.
+    The first is the preferred one to combine them. Departing agents are included only if the others are too few.
     """
     desired = difference.desired
     recipient_name = desired.option["recipient"]
@@ -396,7 +416,10 @@ def _choose_helpers(difference: OutdatedGroup, lost_ids: Set[str]) -> tuple[Reco
 
 
 def check_agent_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
-    """Raise RecoveryGroupError if a group's ``successors``, ``recipient`` or ``prover`` names the wrong agent.
+    """Raise RecoveryGroupError if a recovery group's options name an unknown agent, or contradict each other.
+
+    The options are ``successors`` (who replaces whom), ``recipient`` (who combines the secret shares) and ``prover``
+    (who verifies new shares).
 
     Args:
         recorded_names: The names of the agents whom archive records list in this group.

@@ -43,7 +43,10 @@ class _SentShares:
     shares: dict[GroupRef, set[str]] = field(default_factory=dict)
 
     def select_statements(self, group_refs: Set[GroupRef]) -> dict[str, set[GroupRef]]:
-        """Return the statements that have a share for any of these recorded groups, by vault path."""
+        """Return the signed statements that carry a secret share for any of these recovery groups, by vault path.
+
+        Each value is the set of groups that the statement covers, as (key ID, record revision, group name).
+        """
         return {path: covered for path, covered in self.statements.items() if covered & group_refs}
 
 
@@ -51,6 +54,12 @@ class ChangeRounds:
     """The rounds of letters in one handover, repair or resharing."""
 
     def __init__(self, vault: Vault, change: AgentChange, valid: ValidRevisions, due_letters: DueLetters) -> None:
+        """Prepare to work out which recovery agents must act next in one change of agents.
+
+        Args:
+            valid: The valid revisions of each key's archive record.
+            due_letters: The letters (task files for agents) that are due; ``add_next_letters`` adds to them.
+        """
         self._vault = vault
         self._change = change
         self._valid = valid
@@ -87,7 +96,10 @@ class ChangeRounds:
             )
 
     def add_next_letters(self) -> bool:
-        """Add the letters of the next round of this change of agents. Return False if only its completion is left."""
+        """Add a letter (a task file) for each recovery agent who must act next in this change of agents.
+
+        Return False if all agents have done their part, so that only the controller's final step is left.
+        """
         change = self._change
         is_handover = not change.helpers
         sender = change.leaving if change.leaving and is_handover else change.helpers[0]
@@ -113,9 +125,10 @@ class ChangeRounds:
         return self._add_receiver_letter(change.receiver, sent_to[change.receiver], equivalents)
 
     def _find_groups_with_same_share(self, group_ref: GroupRef) -> set[GroupRef]:
-        """Return this recorded group and all others of the same key in which the departing agent has the same share.
+        """Return ``group_ref`` and the same key's other groups in which the departing agent has the same secret share.
 
-        Another agent's handover may have added a revision since this change began.
+        A recovery group is given as (key ID, revision of the archive record, group name). There can be several, because
+        replacing another agent may have added a revision since this change began.
         """
         key_id, _number, _group_name = group_ref
         shares = {}
@@ -131,7 +144,10 @@ class ChangeRounds:
         return same_share
 
     def _add_sender_letters(self, sender: RecordedAgent, group_refs: set[GroupRef]) -> None:
-        """Add a letter to the agent who sends the new shares, or first to the agents who must contribute theirs."""
+        """Add a task letter for the recovery agent who must send the new secret shares of these recovery groups.
+
+        If that agent must first receive a quorum of old shares, the agents who have yet to send theirs get one instead.
+        """
         old_group = self._change.difference.group
         old_group_id = ""
         needed = 0
@@ -165,10 +181,11 @@ class ChangeRounds:
     def _add_receiver_letter(
         self, agent: RecoveryAgent, sent: _SentShares, equivalents: Mapping[GroupRef, set[GroupRef]]
     ) -> bool:
-        """Add a letter if a new agent has yet to accept shares that were sent to them, and return whether one is due.
+        """Add a task letter if a new recovery agent has yet to accept secret shares sent to them; return whether so.
 
         Args:
-            equivalents: For each recorded group of this change, all recorded groups that have the same share.
+            equivalents: For each recovery group in this change, the groups in all revisions of the key's archive record
+                that have the same share. Accepting the share for one of them suffices.
         """
         is_prover = not self._change.leaving and agent == self._change.receiver
         path_of = paths.succession if is_prover else paths.takeover
@@ -206,7 +223,10 @@ class ChangeRounds:
     def _read_sent_shares(
         self, path_of: handovers.PathBuilder, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
     ) -> _SentShares:
-        """Read the shares that these agents have sent to one agent for this change, in validly signed statements."""
+        """Read which secret shares ``senders`` have sent to one recovery agent for this change, with valid signatures.
+
+        ``path_of`` builds the vault paths to read: those of shares to keep, or of shares lent to compute others.
+        """
         sent = _SentShares()
         signers = {(agent.agent_id, agent.signing_certificate) for agent in senders}
         for sender_id, certificate in signers:
@@ -223,5 +243,5 @@ class ChangeRounds:
 
 
 def _collect_key_ids(group_refs: Iterable[GroupRef]) -> set[str]:
-    """Return the IDs of the keys to which these recorded groups belong."""
+    """Return the key IDs in these (key ID, archive record revision, recovery group name) tuples."""
     return {key_id for key_id, _number, _group_name in group_refs}

@@ -52,12 +52,14 @@ DueLetters = dict[tuple[Addressee, Step], LetterScope]
 def add_due_letter(
     due_letters: DueLetters, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
 ) -> tuple[Addressee, Step]:
-    """Add a letter to those that are due, and return its addressee and step.
+    """Add a letter (a task file for a recovery agent) to ``due_letters``, and return its addressee and task.
 
-    If the agent already has a letter for this step, the keys and statements are added to that letter.
+    If the agent already has a letter for this task, the keys and statements are added to that letter.
 
     Args:
         agent: A recovery agent from an archive record or from the inventory.
+        step: The task, such as approving a recovery request.
+        statements: The vault paths of other agents' signed statements that the task needs.
     """
     signer_id = key_id_of_certificate(agent.signing_certificate)
     addressee = Addressee(agent.name, agent.agent_id, signer_id)
@@ -68,9 +70,10 @@ def add_due_letter(
 
 
 def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: LetterScope) -> dict[str, bytes]:
-    """Return the vault objects that an agent needs to answer a letter offline, sorted by path.
+    """Return the objects from the archive vault that a recovery agent needs to do a task offline, sorted by path.
 
-    This runs the same readers as the agent's machine will, and records every object that they read.
+    They are enclosed in the task file (letter) for the agent. This runs the same readers as the agent's machine will,
+    and records every object that they read. ``step`` is the task, and ``scope`` names its keys and signed statements.
     """
     vault = CachingVault(source)
     vault.read(scope.statements)
@@ -112,7 +115,7 @@ def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: 
 
 
 def _read_named_digests(vault: Vault, decision_id: str) -> set[str]:
-    """Return the digests of the sealed keys and shares that a decision names."""
+    """Return the digests of the encrypted keys and secret shares listed in a proposal on which recovery agents vote."""
     decision = decisions.read(vault, decision_id)
     digests: set[str] = set()
     for page in decisions.read_targets(vault, decision):

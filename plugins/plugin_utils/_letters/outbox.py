@@ -43,12 +43,15 @@ class Outbox:
     check_mode: bool
 
     def write(self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
-        """Write the letters that are due, and withdraw all others.
+        """Write the letters (task files for recovery agents) that are due, and withdraw all others.
 
-        An unanswered letter stays as it is: new keys join the next round.
+        An unanswered letter stays as it is: keys that were archived since then go into a later letter.
+
+        Args:
+            optional: The addressee and task of each letter that needs no reply.
 
         Returns:
-            A row for each open letter, and whether any letter is new or was withdrawn.
+            The status and files of each open letter, and whether any letter is new or was withdrawn.
         """
         existing_files = self._list_files()
         open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_outstanding(self.vault)}
@@ -77,7 +80,7 @@ class Outbox:
         return list(rows.values()), has_new_list or has_new_files
 
     def _needs_new_files(self, sent: SentLetter, files: Sequence[str]) -> bool:
-        """Return whether an open letter must be written again, because a file is missing or the agent's step failed."""
+        """Return whether the task files for a recovery agent must be rewritten: one is missing, or the task failed."""
         if not self.directory:
             return False
         return not _has_all_parts(files) or sent.state == FAILED
@@ -85,9 +88,10 @@ class Outbox:
     def _write_letter(
         self, addressee: Addressee, step: Step, scope: LetterScope, sent: SentLetter | None
     ) -> tuple[SentLetter, list[str]]:
-        """Store a letter in the vault and write its files. Return the letter and the paths of the files.
+        """Store a letter (a task for a recovery agent) in the vault, write its files, and return it with their paths.
 
-        The letter ``sent`` is reused if the vault objects that it carries have not changed.
+        The earlier letter ``sent`` is reused if the vault objects that it encloses have not changed. No files are
+        written in check mode, or without an outbox directory.
         """
         objects: dict[str, bytes] = {}
         contents_digest = ""
@@ -111,7 +115,7 @@ class Outbox:
         return sent, files
 
     def _list_files(self) -> dict[str, list[str]]:
-        """Return the paths of the letter files in the outbox, by the first 12 digits of the letter's ID."""
+        """Return the paths of the agents' task files (letters) in the outbox, by the first 12 digits of their ID."""
         if not self.directory:
             return {}
 
@@ -123,7 +127,10 @@ class Outbox:
         return files
 
     def describe(self, letters: Sequence[Row], codes: Mapping[str, str]) -> list[str]:
-        """Return the officer's instructions: which letters to send, and which codes to give by telephone."""
+        """Return instructions for the operator: which task files (letters) to send to which recovery agents.
+
+        ``codes`` has, by purpose, the digits that the operator reads out by telephone to authenticate the letters.
+        """
         lines = []
         for row in letters:
             lines.append(mailbox.format_status_line(row))
@@ -154,7 +161,7 @@ class Outbox:
 
 
 def _has_all_parts(files: Sequence[str]) -> bool:
-    """Return whether a letter has as many files as the name of its first file announces."""
+    """Return whether all files of a multi-part message exist, judging by the ``1ofN`` in the first file's name."""
     if not files:
         return False
     match = _LETTER_FILE_NAME.fullmatch(files[0])

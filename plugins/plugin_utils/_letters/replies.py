@@ -49,7 +49,7 @@ class Reply:
 
 
 def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[Reply]:
-    """Yield the verified replies in the inbox directory, whatever the names of their files.
+    """Yield the recovery agents' signed replies in the inbox directory that verify, whatever their file names.
 
     Args:
         rejected: Receives the path of each other file, with the reason for its rejection.
@@ -93,7 +93,7 @@ def _read_message(files: list[str], message_id: bytes) -> Message:
 
 
 def _verify_reply(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
-    """Verify that a reply answers a letter of this vault, and is signed by that letter's addressee.
+    """Verify that a recovery agent's reply answers a task letter of this vault, and is signed by its addressee.
 
     Raises:
         RequestMismatch: The vault never issued the letter.
@@ -113,14 +113,14 @@ def _verify_reply(vault: Vault, files: tuple[str, ...], message: Message) -> Rep
 
 
 def is_duplicate(vault: Vault, reply: Reply) -> bool:
-    """Return whether the vault already has this reply, or another reply that has completed the letter's step."""
+    """Return whether the vault already has this reply of a recovery agent, or another that completed the same task."""
     if reply.sent.state == DONE:
         return True
     return reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
 
 
 def explain_objection(vault: Vault, decline: Reply) -> str | None:
-    """Return a warning for the officer if an agent declines a letter after having agreed to it, and otherwise None."""
+    """Return a warning if a recovery agent's reply declines a task that they had already agreed to, or else None."""
     sent = mailbox.read_letter(vault, decline.sent.letter_id)
     if sent is None or sent.answer is None or sent.state != DONE:
         return None
@@ -134,7 +134,10 @@ def explain_objection(vault: Vault, decline: Reply) -> str | None:
 
 
 def store(vault: Vault, reply: Reply) -> None:
-    """Store a reply's statements in the order in which they were signed, and then its answer. This is idempotent."""
+    """Store a recovery agent's reply in the vault. This is idempotent.
+
+    The enclosed statements, such as approvals, are stored in the order of signing, and then the reply's own outcome.
+    """
     stored_digests: dict[str, set[str]] = {}
     for path, content in reply.message.objects.items():
         prefix = path.rpartition("/")[0] + "/"

@@ -58,9 +58,14 @@ class ShareRetirement:
 
 
 def find_shares_to_destroy(vault: Vault, valid: ValidRevisions, in_use: ValidRevisions) -> ShareRetirement | None:
-    """Return the next set of shares to destroy, or None if there is none.
+    """Return the next set of secret shares that are no longer needed and can be destroyed, or None if there is none.
 
-    Shares that a change of agents has replaced come first, and then the copies without the post-quantum layer.
+    Shares that a change of recovery agents has replaced come first. Then come the copies of shares that lack the
+    post-quantum (ML-KEM) encryption layer.
+
+    Args:
+        valid: The valid revisions of each key's archive record.
+        in_use: Those of them that no later revision supersedes.
     """
     for purpose in REASONS:
         shares = DecisionShares(vault, purpose)
@@ -77,7 +82,11 @@ def find_shares_to_destroy(vault: Vault, valid: ValidRevisions, in_use: ValidRev
 def _build_retirement(
     vault: Vault, purpose: str, named_digests: Mapping[str, set[str]], in_use: ValidRevisions
 ) -> ShareRetirement:
-    """Describe the decision that names these share digests: its targets, the successors, and its ID if it exists."""
+    """Describe a proposed destruction of old secret shares, on which the recovery agents must vote.
+
+    The result has the affected keys, the agents who hold the replacement shares, and the ID of the proposal if one is
+    already stored. ``named_digests`` has the digests of the replacement shares, by key ID.
+    """
     successor_ids = set()
     for key_id, digests in named_digests.items():
         for agent in records.list_agents(in_use[key_id]):
@@ -95,7 +104,10 @@ def _build_retirement(
 
 
 def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]]) -> str | None:
-    """Return the ID of the newest unexpired decision that names all these share digests for this purpose, or None."""
+    """Return the ID of the newest unexpired proposal for the recovery agents' vote that covers these shares, or None.
+
+    The proposal must have this purpose, and list all secret share digests in ``named_digests`` (by key ID).
+    """
     candidates = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         # Skip pages of targets, which have the same prefix, and expired decisions.
@@ -121,9 +133,10 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
 def sign_decision(
     purpose: str, targets: Sequence[Target], reason: str, validity: datetime.timedelta = _VALIDITY
 ) -> tuple[str, bytes]:
-    """Build and sign a new decision for the agents to approve, and return its ID and envelope.
+    """Build and sign a proposal for the recovery agents to vote on, and return its ID and signed bytes.
 
-    The requester's key is generated here and used only once: the agents' approvals alone authorize the decision.
+    ``purpose`` is the proposed action, such as destroying old secret shares, and ``targets`` are the affected keys. The
+    signing key is generated here and used only once: the agents' approvals alone authorize the action.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     now = times.now()

@@ -34,7 +34,7 @@ _VALIDITY = datetime.timedelta(days=90)
 
 
 def describe(pending: RevisionRetirement, roster: Roster) -> str:
-    """Describe how far the retirement of old revisions has got, and which former agents still have shares."""
+    """Describe which former recovery agents still have secret shares, and how far the destruction of these has got."""
     names = ", ".join(pending.list_former_names(roster))
     keys = format_key_count(len(pending.key_ids))
     fact = f"The former agents {names} still have shares of {keys}, and may form a quorum."
@@ -50,14 +50,14 @@ def describe(pending: RevisionRetirement, roster: Roster) -> str:
 
 
 def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
-    """Log one step of retiring old revisions for all affected keys, except in check mode."""
+    """Log one step in destroying former recovery agents' secret shares for all affected keys, except in check mode."""
     if not log.check_mode:
         keys = [(key_id, step) for key_id in pending.key_ids]
         log.write(RETIRE_REVISION, outcome, keys, detail)
 
 
 def request_decision(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
-    """Store a decision to retire the old revisions, for the agents to approve, and return a message."""
+    """Store a proposal to destroy former recovery agents' secret shares, for the agents' vote; return a message."""
     targets = pending.build_targets()
     decision_id, envelope = retirement.sign_decision(RETIRE_REVISION, targets, REASON, _VALIDITY)
     _write_event(log, pending, "success", "asked for", f"decision {decision_id}: {REASON}")
@@ -66,7 +66,10 @@ def request_decision(vault: Vault, log: TaskLog, pending: RevisionRetirement) ->
 
 
 def start_waiting_period(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
-    """Start the waiting period in which old agents can object to the retirement, and return a message."""
+    """Start the period in which former recovery agents can object to the destruction of their secret shares.
+
+    Return a message for the operator.
+    """
     _write_event(log, pending, "success", "waiting", f"decision {pending.decision_id}: the new agents have approved")
     retirement_waits.start(vault, str(pending.decision_id))
     keys = format_key_count(len(pending.key_ids))
@@ -74,7 +77,7 @@ def start_waiting_period(vault: Vault, log: TaskLog, pending: RevisionRetirement
 
 
 def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
-    """Return whether declining this letter is the first objection of an old agent to retiring these revisions."""
+    """Return whether a declined task letter is a former agent's first objection to destroying the old secret shares."""
     if pending.wait.objection is not None or declined.step.subject_id != pending.decision_id:
         return False
 
@@ -86,7 +89,10 @@ def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
 
 
 def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent: str, reason: str) -> str:
-    """Record an old agent's objection to the retirement, which extends the waiting period, and return a message."""
+    """Record a former recovery agent's objection to the destruction of their secret shares, and return a message.
+
+    The objection extends the waiting period before the destruction.
+    """
     _write_event(log, pending, "refused", "objection", f"decision {pending.decision_id}: {agent} objects: {reason}")
     retirement_waits.add_objection(vault, str(pending.decision_id), agent, reason)
     return f"{agent} OBJECTS to retiring the old revisions, so the wait is extended: {reason}."
@@ -95,11 +101,13 @@ def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent
 def destroy(
     vault: Vault, destroyer: Vault, log: TaskLog, pending: RevisionRetirement, all_revisions: Iterable[Record]
 ) -> str | None:
-    """Destroy the shares of the old revisions, and mark these revisions as retired. A killed run can be repeated.
+    """Destroy former recovery agents' secret shares, and mark the archive record revisions that list them as retired.
+
+    A killed run can be repeated.
 
     Args:
         destroyer: The same vault, with the permission to destroy objects.
-        all_revisions: All valid revisions of all keys.
+        all_revisions: All valid revisions of the archive records of all keys.
 
     Returns:
         A message, or None if an earlier run has done all that can be done.

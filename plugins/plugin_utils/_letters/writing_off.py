@@ -20,9 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[str], reason: str | None) -> list[str]:
-    """Write off the selected keys that cannot be recovered, and return a sentence for each new write-off.
+    """Record the operator's statement that the selected archived keys are beyond recovery. Nothing is destroyed.
+
+    Matching keys that can still be recovered are skipped. A sentence is returned for each newly recorded key.
 
     Args:
+        survey: The recoverability of all archived keys.
         selectors: Key IDs, owners, hosts, or anything else by which the playbook ``status`` finds keys.
 
     Raises:
@@ -53,9 +56,9 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
 
 
 def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
-    """End the write-offs of keys that can be recovered after all, and return a sentence for each.
+    """Withdraw the "beyond recovery" statement of keys that can be recovered after all; return a sentence for each.
 
-    Modules that are not given the recovery groups cannot detect that such a write-off no longer counts.
+    Modules that are not given the recovery groups cannot detect that such a statement no longer counts.
     """
     recoverable = {}
     for key_id, status in survey.keys.items():

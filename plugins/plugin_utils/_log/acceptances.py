@@ -21,7 +21,10 @@ _PAGE_SIZE = 200
 
 
 def is_recorded(vault: Vault, actions: Collection[str] = (ROLLBACK, NEW_VAULT)) -> bool:
-    """Return whether the event log has an event with one of these actions. This may read the whole log."""
+    """Return whether the event log shows that an operator has accepted a rollback or a replacement of the vault.
+
+    ``actions`` selects which of these two kinds of event count. This may read the whole log.
+    """
     objects = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
     candidates = (content for _path, content in objects if content.startswith(_CANDIDATE_PREFIXES))
     return any(event.action in actions for event in event_statement.parse_all(candidates))

@@ -72,7 +72,7 @@ class LogVerifier:
         Args:
             signing_certificates: The DER certificates that may have signed events.
             since: The number of the first event to collect in ``events``.
-            expected_numbers: The event numbers of the heads that will be passed to ``cut_off``.
+            expected_numbers: The numbers of the events whose digests ``find_truncations`` will compare.
         """
         self.events: list[Event] = []
         self.problems: list[Problem] = []
@@ -183,6 +183,9 @@ class LogVerifier:
         self._has_predecessor = False
 
     def _add_problem(self, kind: str, number: int, text: str, context: str = "") -> None:
-        """Record a problem, identified by a digest of its kind, the current object and ``context``."""
+        """Record a problem with event ``number`` of the log.
+
+        Its fingerprint is a digest of ``kind``, the path and content of the object being checked, and ``context``.
+        """
         mark = canonical.hash_bytes(f"{kind} {self._current_object} {context}".encode())
         self.problems.append(Problem(kind, number, text, mark))

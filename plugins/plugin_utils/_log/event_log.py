@@ -120,7 +120,10 @@ def append(
         chunk = tuple(key_details[start : start + KEYS_PER_EVENT])
 
         def encode_event(end: _LastEvent, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
-            """Encode the event as the successor of the log's last event."""
+            """Encode and, given a key, sign the new event, chained to ``end``, the log's last event.
+
+            ``chunk`` has the pairs of key ID and detail text that go into this event.
+            """
             text = detail
             if action != moved_vault.ACTION:
                 migration = moved_vault.detect_migration(vault, end.content)
@@ -148,7 +151,10 @@ def read_head(vault: Vault) -> Head:
 
 
 def find_missing_heads(vault: Vault, heads: Iterable[Head]) -> list[Head]:
-    """Return the earlier log heads whose events are now missing or different, in ascending order, using one query."""
+    """Return those earlier log heads (event number and digest) whose events are now missing or different.
+
+    They are in ascending order, and are checked with one query.
+    """
     distinct = {head for head in heads if head.number}
     expected = sorted(distinct, key=lambda head: (head.number, head.digest))
     objects = vault.read(paths.event(head.number) for head in expected)
@@ -170,7 +176,8 @@ def verify(
     """Read the whole event log, and verify its numbering, hash chain and signatures.
 
     Args:
-        expected_heads: Earlier log heads, from receipts, approvals or exports. The log must contain each of them.
+        expected_heads: The numbers and digests of events that the log must contain. They were noted outside the vault,
+            in hosts' archive receipts, agents' approvals or exports.
         signing_certificates: DER certificates. A signed event must verify with one of them.
         since: The number of the first event to return. All events are checked.
     """
@@ -219,7 +226,7 @@ def _store_next_event(vault: Vault, encode_event: Callable[[_LastEvent], bytes])
 
 
 def _cache_last_event(vault: Vault, end: _LastEvent) -> None:
-    """Cache the log's last event in this process, and share its number with the other workers."""
+    """Cache the log's last event in this process, and share its number with Ansible's other worker processes."""
     _last_events[vault] = end
     vault.share_end(paths.EVENTS, end.head.number)
 

@@ -71,7 +71,9 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
 
 
 def find_missing_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
-    """Return the stored and the expected event log heads that the vault's log lacks, in ascending order.
+    """Return the known events (number and digest) that the vault's log lacks, in ascending order.
+
+    Known are those that this controller has noted to detect a rollback, and those in ``expected``.
 
     Raises:
         StateError: The state directory cannot be read.
@@ -110,7 +112,7 @@ def require_current(vault: Vault, expected: Iterable[Head] = ()) -> None:
 
 
 def forget(vault: Vault, heads: Iterable[Head]) -> None:
-    """Remove stored event log heads after an operator has accepted the loss of their events."""
+    """Delete the controller's notes of these log events (number and digest), whose loss an operator accepted."""
     accepted = set(heads)
     try:
         _remove(path for path, known in _read_stored_heads(vault).items() if known in accepted)
@@ -119,7 +121,10 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
 
 
 def _find_heads_directory(vault: Vault) -> Path | None:
-    """Return the directory for a vault's event log heads, or None if it has no events or is a recovery request file."""
+    """Return the controller's directory in which a vault's latest log events are noted to detect a rollback.
+
+    Return None if the vault has no events, or is only a recovery request file.
+    """
     if not vault.address or vault.address.startswith("request_file "):
         return None
 
@@ -135,7 +140,7 @@ def _hash_vault_address(vault: Vault) -> str:
 
 
 def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
-    """Return, by file, the event log heads that this controller has stored and that apply to this vault."""
+    """Return the log events (number and digest) that this controller has noted for this vault, by the noting file."""
     directory = _find_heads_directory(vault)
     if directory is None:
         return {}
@@ -149,7 +154,10 @@ def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
 
 
 def _list_head_files(directory: Path, scopes: list[str]) -> dict[Path, Head]:
-    """Parse the file names that begin with one of ``scopes``, and return the event log heads by file."""
+    """Parse the file names ``SCOPE-NUMBER-DIGEST`` in a directory, and return each file's event number and digest.
+
+    Only the given scopes count. A scope is the hash of one vault's address, or ``all`` for every copy of the vault.
+    """
     heads = {}
     for name in os.listdir(directory):
         match = _FILE_NAME_PATTERN.fullmatch(name)
@@ -162,6 +170,7 @@ def _list_head_files(directory: Path, scopes: list[str]) -> dict[Path, Head]:
 
 
 def _remove(files: Iterable[Path]) -> None:
+    """Delete these files, ignoring missing ones."""
     for path in files:
         path.unlink(missing_ok=True)
 

@@ -43,7 +43,9 @@ class TaskLog:
         detail: str = "",
         new_keys: bool = False,
     ) -> Head:
-        """Append an event to the vault's log, and store the new log head on the controller.
+        """Append an event to the vault's audit log, and return its number and digest.
+
+        The controller notes both, to detect a later rollback of the vault.
 
         Args:
             action: For example, ``archive``.
@@ -69,6 +71,9 @@ class TaskLog:
         """Store an event's number and digest on the controller to detect a later rollback, except in check mode.
 
         An unusable state directory causes only a warning, so that completed work does not fail.
+
+        Args:
+            binds_copies: Whether every copy of the vault must have the event, and not only the vault at this address.
         """
         if self.check_mode:
             return

@@ -21,14 +21,15 @@ def record_absent(
     revisions: Iterable[Record] = (),
     has_all_groups: bool = False,
 ) -> bool:
-    """Store an absence note for each agent whom the inventory reports as lost, or whom only the revisions still list.
+    """Record in the vault which recovery agents are reported as lost, or have left the inventory.
 
     Args:
-        has_all_groups: Whether ``recovery_groups`` covers the whole inventory. If not, a recorded group with another
-            name may belong to other hosts, and its agents have not left.
+        revisions: The archive records to search for agents whom the inventory no longer lists.
+        has_all_groups: Whether ``recovery_groups`` covers the whole inventory. If not, a record's recovery group with
+            another name may belong to other hosts, and its agents have not left.
 
     Returns:
-        Whether a note was added.
+        Whether a new absence was recorded.
     """
     if not recovery_groups:
         return False
@@ -51,7 +52,10 @@ def record_absent(
 def _iter_former_agents(
     revisions: Iterable[Record], roster: Roster, has_all_groups: bool
 ) -> Iterator[tuple[str, RecordedAgent]]:
-    """Yield each agent of the revisions who is no longer in the inventory, with the name of their group."""
+    """Yield the group name and entry of each recovery agent whom archive records list, but the inventory does not.
+
+    ``roster`` has the inventory's agents. Unless ``has_all_groups`` is true, groups that it lacks are skipped.
+    """
     for revision in revisions:
         for group in revision.groups:
             if not has_all_groups and group.name not in roster.group_names:
@@ -62,7 +66,12 @@ def _iter_former_agents(
 
 
 def _add_missing_absences(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
-    """Store an absence note for each of these agents who has none in effect, and return whether one was added."""
+    """Record these recovery agents as absent in the vault, unless they already are; return whether any was added.
+
+    Args:
+        states: ``lost`` or ``left``, by agent ID.
+        certificates: The agents' DER signing certificates, by agent ID.
+    """
     if not states:
         return False
     existing = absences.read(vault, certificates)
@@ -77,12 +86,12 @@ def _add_missing_absences(vault: Vault, states: Mapping[str, str], certificates:
 
 
 def record_proofs(vault: Vault, roster: Roster) -> bool:
-    """Add absence notes for the agents' failed proofs of share decryption, and for proofs that cancel an absence.
+    """Record recovery agents as absent if their last test of decrypting their shares failed, or as back if it passed.
 
-    This is needed because an archiver's credential can read the notes, but not the proofs.
+    This is needed because the vault credential for archiving can read the absences, but not the signed test results.
 
     Returns:
-        Whether a note was added.
+        Whether anything was recorded.
     """
     existing = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in roster.agents})
     changed = False

@@ -40,7 +40,10 @@ class Absence:
     since: str
 
     def is_cancelled_by(self, proof: Proof | None) -> bool:
-        """Return whether a passed proof of share decryption is later than this absence, and not dated in the future."""
+        """Return whether a recovery agent has proven, since this absence began, that they can decrypt their shares.
+
+        A proof that failed, or is dated in the future, does not count.
+        """
         if proof is None or proof.failed:
             return False
         return self.since < proof.created <= times.format_time(times.now())
@@ -49,7 +52,8 @@ class Absence:
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Absence]:
     """Return, by agent ID, which of these recovery agents the vault records as absent.
 
-    An absence is left out if a later note contains a valid proof that the agent can decrypt their shares.
+    Absent means lost, departed, or unable to decrypt their secret shares. An absence is left out if a later entry
+    contains a valid proof that the agent can decrypt them.
     """
     try:
         series = numbered.read(vault, paths.agent_state, signing_certificates)
@@ -65,7 +69,11 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, A
 
 
 def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[bytes]) -> Absence | None:
-    """Replay an agent's absence notes in order and return the absence that remains. A damaged note means "lost"."""
+    """Return a recovery agent's current absence (lost, left or failed) from their stored status history, or None.
+
+    ``contents`` has the entries, oldest first. A damaged entry means "lost". A later signed proof that the agent can
+    decrypt their secret shares ends an absence.
+    """
     now = times.format_time(times.now())
     absence = None
     for content in contents:
@@ -87,7 +95,10 @@ def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[byte
 
 
 def _verify_proof(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | None:
-    """Decode a proof statement from base64 and return it, or None if it is malformed or this agent did not sign it."""
+    """Decode a recovery agent's signed report on whether they can decrypt their secret shares, from base64.
+
+    Return None if it is malformed, or this agent did not sign it.
+    """
     try:
         envelope = canonical.decode_base64(encoded)
     except FormatError:
@@ -102,7 +113,10 @@ def add(vault: Vault, agent_id: str, state: str) -> None:
 
 
 def add_proof(vault: Vault, agent_id: str, envelope: bytes) -> None:
-    """Store a copy of the signed proof that cancels an agent's absence, for credentials that cannot read proofs."""
+    """End a recovery agent's recorded absence by storing their signed proof that they can decrypt their shares.
+
+    This copy is for vault credentials that cannot read the original proof.
+    """
     _append(
         vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=_PROVEN, proof=canonical.encode_base64(envelope))
     )

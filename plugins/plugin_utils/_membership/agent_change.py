@@ -40,6 +40,10 @@ class _SuccessorTakeover:
     """
 
     def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[GroupRef, str]) -> None:
+        """Track the secret shares that a successor has accepted from a departing recovery agent.
+
+        ``share_digests`` has each encrypted share's digest, by key ID, archive record revision and group name.
+        """
         self.successor = successor
         self._vault = vault
         self._accepted_digests = share_digests
@@ -47,7 +51,7 @@ class _SuccessorTakeover:
         self._statements: dict[successions.StatementKey, list[bytes]] = {}
 
     def add_signers(self, signer_ids: Collection[str]) -> None:
-        """Read the handovers that these agents have signed for the successor."""
+        """Load the signed statements in which these recovery agents name the successor or send them secret shares."""
         self._handover_index.add_signers(signer_ids)
         needed = {(self.successor.agent_id, signer_id) for signer_id in signer_ids}
         unread = needed - self._statements.keys()
@@ -55,7 +59,10 @@ class _SuccessorTakeover:
             self._statements.update(current_revisions.read_succession_statements(self._vault, unread))
 
     def find_share(self, group_ref: GroupRef, group: RecordedGroup, departing: RecordedAgent) -> HandedShare | None:
-        """Return the successor's encrypted share, or None unless they accepted it and its handover is authorized."""
+        """Return the departing recovery agent's secret share in this group, as encrypted to their successor.
+
+        Return None unless the successor has accepted it, and the departing agent or a quorum has signed its transfer.
+        """
         accepted_digest = self._accepted_digests.get(group_ref)
         if not accepted_digest:
             return None
@@ -70,7 +77,10 @@ class _SuccessorTakeover:
     def _is_authorized(
         self, envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent
     ) -> bool:
-        """Return whether a handover is authorized, and names the successor with the inventory's certificates."""
+        """Return whether a signed transfer of secret shares has the consent of the departing agent or of a quorum.
+
+        It must also name the successor with the certificates that the inventory has.
+        """
         named = successions.find_successor(envelope, group, departing, signer, self._statements)
         if named is None:
             return False
@@ -78,7 +88,7 @@ class _SuccessorTakeover:
 
 
 def read_takeover(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _SuccessorTakeover | None:
-    """Return the shares that the successor has accepted from the departing agent, or None if there are none."""
+    """Return the secret shares that a successor has accepted from a departing recovery agent, or None if none."""
     accepted = handovers.walk_accepted_shares(vault, departing_id, successor, paths.takeover)
     share_digests = {taken.group_ref: taken.share for taken in accepted}
     if not share_digests:
@@ -89,17 +99,23 @@ def read_takeover(vault: Vault, successor: RecoveryAgent, departing_id: str) -> 
 def build_agent_change(
     name: str, takeovers: Mapping[str, Sequence[_SuccessorTakeover]], valid: ValidRevisions, in_use: ValidRevisions
 ) -> new_revisions.MembershipChange:
-    """Return the change that replaces the departing agent ``name`` with their successors in these revisions.
+    """Return the change to archive records that replaces the recovery agent ``name`` with their successors.
 
     Args:
-        takeovers: By the departing agent's ID, the shares that each successor has accepted.
+        takeovers: By the departing agent's ID, the secret shares that each successor has accepted.
+        valid: The valid revisions of each key's archive record.
+        in_use: Those of them that no later revision supersedes.
     """
 
     def has_departing_agent(revision: Record) -> bool:
+        """Return whether this revision of an archive record lists the recovery agent who is being replaced."""
         return any(agent.agent_id in takeovers for agent in list_agents([revision]))
 
     def list_sources(revision: Record) -> list[Record]:
-        """Return the revisions that a handover may refer to: an earlier one if another agent was replaced meanwhile."""
+        """Return the revisions of a key's archive record for which the departing agent may have sent their share.
+
+        For a current revision these are all valid ones, because another agent may have been replaced meanwhile.
+        """
         if revision in in_use[revision.key_id]:
             return [revision, *valid[revision.key_id]]
         return [revision]
@@ -115,7 +131,10 @@ def build_agent_change(
 def _find_share(
     takeover: _SuccessorTakeover, sources: Iterable[Record], group_name: str, departing: RecordedAgent
 ) -> HandedShare | None:
-    """Return the successor's copy of the departing agent's share, from any of these revisions that lists that share."""
+    """Return a departing recovery agent's secret share as encrypted to their successor, or None.
+
+    It may have been transferred for any of the archive record revisions in ``sources`` that lists that share.
+    """
     for revision in sources:
         for group in revision.groups:
             if group.name == group_name and departing in group.agents:
@@ -128,7 +147,11 @@ def _find_share(
 def _replace_agent(
     revision: Record, takeovers: Mapping[str, Sequence[_SuccessorTakeover]], sources: Sequence[Record]
 ) -> tuple[tuple[RecordedGroup, ...], dict[str, bytes]]:
-    """Replace the departing agent in each group of a revision where a successor has accepted their share.
+    """Replace the departing agent in each recovery group of an archive record where a successor accepted their share.
+
+    Args:
+        takeovers: By the departing agent's ID, the secret shares that each successor has accepted.
+        sources: The revisions of the record for which the shares may have been transferred.
 
     Returns:
         The resulting groups, and the successors' encrypted shares by vault path.
@@ -136,7 +159,10 @@ def _replace_agent(
     objects: dict[str, bytes] = {}
 
     def choose_holder(group: RecordedGroup, agent: RecordedAgent) -> RecordedAgent:
-        """Return the successor who has accepted the agent's share, and add it to ``objects``; or else the agent."""
+        """Return the successor who has accepted this recovery agent's secret share, or else the agent unchanged.
+
+        The successor's encrypted share is added to the objects that will be stored in the vault.
+        """
         for takeover in takeovers.get(agent.agent_id, ()):
             share = _find_share(takeover, sources, group.name, agent)
             if share is not None:

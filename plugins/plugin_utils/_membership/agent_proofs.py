@@ -19,7 +19,7 @@ VALIDITY = datetime.timedelta(days=183)
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:
-    """Return, by agent ID, each agent's latest signed proof of share decryption, whether it passed or failed."""
+    """Return, by agent ID, each recovery agent's latest signed report on whether they can decrypt their shares."""
     try:
         stored = numbered.read(vault, paths.proof, signing_certificates)
     except VaultForbidden:
@@ -37,11 +37,11 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
 
 
 def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> bytes:
-    """Return the signed envelope of an agent's proof statement that ``read`` has returned."""
+    """Return the stored, signed bytes of a recovery agent's parsed proof that they can decrypt their secret shares."""
     envelopes = numbered.read(vault, paths.proof, [proof.agent_id])[proof.agent_id]
     return next(envelope for envelope in envelopes if proof in Proof.iter_verified([envelope], signing_certificate))
 
 
 def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
-    """Return whether an agent's proof of share decryption passed, and is recent enough to count."""
+    """Return whether a recovery agent passed the test of decrypting their secret shares within the last 183 days."""
     return proof is not None and not proof.failed and proof.created >= times.format_time(now - VALIDITY)

@@ -52,6 +52,7 @@ class Resharing:
     """The statements that the old and the new agents have signed for the resharing to one new group."""
 
     def __init__(self, vault: Vault, desired: RecoveryGroup) -> None:
+        """Read the statements in which the agents of the new recovery group ``desired`` accept secret shares."""
         self._vault = vault
         self._desired = build_new_group(desired)
         self._agents = {agent.agent_id: agent for agent in desired.agents}
@@ -64,9 +65,10 @@ class Resharing:
         self._statements = current_revisions.read_succession_statements(vault, statement_keys)
 
     def _read_accepted(self, agent_id: str) -> dict[tuple[GroupRef, str], _ShareDigests]:
-        """Return the digests of the shares that a new agent has signed for.
+        """Return the digests of the secret shares that an agent of the new recovery group has accepted and signed for.
 
-        The dictionary key is the recorded group that is replaced, and the digest of the whole set of new shares.
+        Each dictionary key pairs the replaced group (key ID, archive record revision, group name) with the digest of
+        the whole set of new shares. Each value has the digests of the encrypted share and of its plaintext values.
         """
         agent = self._agents[agent_id]
         accepted: dict[tuple[GroupRef, str], _ShareDigests] = {}
@@ -80,7 +82,10 @@ class Resharing:
         return accepted
 
     def add_signers(self, revisions: Iterable[Record]) -> None:
-        """Read the approvals and handovers that the old agents of these revisions have signed for the new group."""
+        """Load the approvals of the new recovery group, and the secret shares for it, that the old agents have signed.
+
+        The old agents are those whom these archive records list in the group that is replaced.
+        """
         signer_ids: set[str] = set()
         for revision in revisions:
             for group in self._list_old_groups(revision):
@@ -94,18 +99,18 @@ class Resharing:
             self._statements.update(current_revisions.read_succession_statements(self._vault, unread))
 
     def affects(self, revision: Record) -> bool:
-        """Return whether a revision has a recovery group that the new group is to replace."""
+        """Return whether this revision of an archive record has a recovery group that the new group is to replace."""
         return bool(self._list_old_groups(revision))
 
     def _list_old_groups(self, revision: Record) -> list[RecordedGroup]:
-        """Return the revision's recovery groups that the new group is to replace."""
+        """Return the recovery groups in this revision of an archive record that the new group is to replace."""
         return [group for group in revision.groups if successions.is_affected(group, "", self._desired)]
 
     def replace_groups(self, revision: Record) -> tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]:
-        """Replace a revision's old recovery group with the new one, if all required agents have signed.
+        """Replace the old recovery group in an archive record with the new one, if all required agents have signed.
 
         Returns:
-            The resulting groups, and the new agents' encrypted shares by vault path.
+            The resulting groups, and the new agents' encrypted secret shares by vault path.
         """
         old_groups = self._list_old_groups(revision)
         objects: dict[str, bytes] = {}
@@ -118,7 +123,10 @@ class Resharing:
         return tuple(groups), objects
 
     def _replace_group(self, revision: Record, old_group: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
-        """Return the new group and add its shares to ``objects``; or return the old group if a signature is missing."""
+        """Return the new recovery group for an archive record, or the old one if a required agent has not signed.
+
+        The new agents' encrypted secret shares are added to ``objects``, by vault path.
+        """
         group_ref = (revision.key_id, revision.number, old_group.name)
         for new_group in successions.list_approved_groups(old_group, self._group_id, self._statements):  # 1
             if replace(new_group, prover_id="", prover_layer=b"") != self._desired:
@@ -137,7 +145,10 @@ class Resharing:
     def _find_complete_set(
         self, new_group: NewGroup, group_ref: GroupRef, set_digest: str, old_group: RecordedGroup
     ) -> list[_AcceptedShare] | None:
-        """Return all new agents' shares in order, or None unless each agent has accepted theirs from this set."""
+        """Return the secret shares of all agents of a new recovery group in order, or None unless each accepted theirs.
+
+        ``set_digest`` identifies the set of shares, which were created together: it is the digest of all their digests.
+        """
         shares = []
         for agent in new_group.agents:
             accepted = self._find_share(agent.agent_id, group_ref, set_digest, old_group)
@@ -152,7 +163,10 @@ class Resharing:
     def _find_share(
         self, agent_id: str, group_ref: GroupRef, set_digest: str, old_group: RecordedGroup
     ) -> _AcceptedShare | None:
-        """Return the share that a new agent has signed for, or None unless an old agent has signed its handover."""
+        """Return the secret share that a new recovery agent has accepted, or None unless an old agent signed it.
+
+        ``set_digest`` identifies the set of shares, created together, to which it must belong.
+        """
         digests = self._accepted[agent_id].get((group_ref, set_digest))
         if digests is None:
             return None

@@ -26,9 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def find_pending_agents(
     vault: Vault, own_id: str, new_groups: Iterable[NewGroup], group_refs: set[GroupRef], old_ids: set[str]
 ) -> AwaitedAgents:
-    """Return the names of the other agents who have not yet accepted their shares from the latest resharing.
+    """Return the names of the other agents of a new recovery group who have yet to accept their latest secret shares.
 
     The result has a warning if this agent verifies the new shares, and should therefore have waited for the others.
+
+    Args:
+        own_id: This agent's ID.
+        group_refs: The groups being replaced, as (key ID, archive record revision, group name).
+        old_ids: The IDs of the old group's agents, one of whom created the shares.
     """
     statement_keys: set[tuple[str, str]] = set()
     for new_group in new_groups:
@@ -53,7 +58,8 @@ def find_recorded_groups(vault: Vault, name: str) -> tuple[set[GroupRef], set[st
     """Search all archive records for the recovery groups with this name.
 
     Returns:
-        References to the groups in the revisions in use, and the IDs of all agents whom such a group has ever had.
+        The (key ID, revision number, group name) of each such group in a current record, and the IDs of all agents whom
+        such a group has ever had.
     """
     group_refs: set[GroupRef] = set()
     agent_ids: set[str] = set()
@@ -66,7 +72,7 @@ def find_recorded_groups(vault: Vault, name: str) -> tuple[set[GroupRef], set[st
 
 
 def _iter_named_groups(revisions: ValidRevisions, name: str) -> Iterator[tuple[GroupRef, RecordedGroup]]:
-    """Yield each recovery group with this name in the revisions, with its key ID, revision number and name."""
+    """Yield ((key ID, revision number, name), group) for each recovery group of this name in these archive records."""
     for group_ref, group in handovers.list_groups(revisions):
         if group.name == name:
             yield group_ref, group
@@ -83,6 +89,10 @@ class IncomingShares:
     """
 
     def __init__(self, vault: Vault, own_id: str, new_group: NewGroup, old_ids: set[str]) -> None:
+        """Read which secret shares the agent ``own_id`` has accepted in a new recovery group, and who approved it.
+
+        ``old_ids`` are the IDs of the agents of the recovery group that is replaced.
+        """
         is_prover = own_id == new_group.prover_id
         self.own_id = own_id
         self.new_group = new_group
@@ -109,10 +119,10 @@ class IncomingShares:
             self.statements[agent_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
 
     def iter_pending_handovers(self, group_refs: set[GroupRef]) -> Iterator[tuple[bytes, list[GroupRef]]]:
-        """Yield each handover with shares that the agent has yet to accept, and the groups that those shares are for.
+        """Yield each signed message with secret shares that this recovery agent has yet to accept, and their groups.
 
         Args:
-            group_refs: The recorded groups to consider.
+            group_refs: The recovery groups to consider, as (key ID, archive record revision, group name).
         """
         for signer_id in sorted(self._old_ids):
             stored = handovers.walk_handovers(self._vault, paths.handover, self.own_id, signer_id)
@@ -127,5 +137,8 @@ class IncomingShares:
                     yield envelope, pending
 
     def read_released(self, group_refs: list[GroupRef]) -> dict[str, list[str]]:
-        """Return the statements that release shares of these groups to this agent, in base64, by signer ID."""
+        """Return the signed messages in which other agents lend this agent secret shares, to verify the new shares.
+
+        Only those for these recovery groups are returned, in base64 and by signer ID.
+        """
         return self._released.read_encoded(group_refs)

@@ -50,9 +50,9 @@ class HandoverState:
 
 
 def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
-    """Return whether the handover to each of these agents is pending, declined or closed.
+    """Return whether the transfer of secret shares to each of these recovery agents is pending, declined or closed.
 
-    The stored state is updated from the open letters to the agents, if the credential can read them.
+    The stored state is updated from the open task letters to the agents, if the vault credential can read them.
     """
     if not agent_ids:
         return {}
@@ -69,11 +69,13 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
 
 
 def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], holders: Collection[str]) -> None:
-    """Store the handover state of each of the inventory's agents, if it has changed.
+    """Store for each recovery agent whether a transfer of secret shares to them is pending, declined or closed.
+
+    Only states that have changed are written.
 
     Args:
         incoming: The agents who are to receive shares through a change of agents.
-        holders: The agents who have shares. Unless they are also incoming, their handover is closed.
+        holders: The agents who have shares. Unless they are also incoming, their transfer is closed.
     """
     letters = mailbox.read_outstanding(vault)
     for agent_id, previous in read_stored(vault, agent_ids).items():
@@ -90,12 +92,15 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:
-    """Append an entry to the history of the agent's handover state in the vault."""
+    """Append an entry to the vault's status history of the transfer of secret shares to this recovery agent."""
     numbered.add(vault, paths.handover_state, {agent_id: lambda _number: content})
 
 
 def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
-    """Return each agent's handover state as the playbook ``agents`` last stored it; by default it is closed."""
+    """Return the last stored state of the transfer of secret shares to each agent: pending, declined or closed.
+
+    The playbook ``agents`` stores these states. The default is closed.
+    """
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
         note = notes.load(contents[-1], _FORMAT, _MEMBERS) if contents else None
@@ -107,7 +112,10 @@ def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverSta
 
 
 def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:
-    """Derive the state of one handover from its previous state, and from the open letters to agents about it."""
+    """Return whether the transfer of secret shares to a new recovery agent is now pending, declined or closed.
+
+    ``letters`` are the open tasks for agents about it. A decline persists until the old agents have signed after all.
+    """
     for sent in letters:
         if sent.answer and sent.state == DECLINED:
             return HandoverState(DECLINED, f"{sent.letter.to.name}: {sent.answer.reason}")
@@ -121,7 +129,7 @@ def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> Handove
 
 
 def _select_letters(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
-    """Return the letters (messages to recovery agents) about changes that give this agent shares."""
+    """Return the letters (tasks for recovery agents) about changes of agents that give this agent secret shares."""
     selected = []
     for sent in letters:
         if any(_read_agent_id(new.encryption_certificate) == agent_id for new in sent.letter.step.new_agents):

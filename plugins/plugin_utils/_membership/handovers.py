@@ -45,11 +45,11 @@ PathBuilder = Callable[[str, str, int], str]
 def read_takeovers(
     vault: Vault, predecessor_id: str, agent_id: str, path_of: PathBuilder = paths.takeover
 ) -> list[bytes]:
-    """Return the unverified envelopes in which an agent has accepted shares from a predecessor, or in a new group.
+    """Return the signed statements, unverified, in which a recovery agent has accepted secret shares.
 
     Args:
-        predecessor_id: The departing agent's ID, or the group ID of the new group.
-        path_of: ``paths.succession`` for the agent who verifies the shares of a new group.
+        predecessor_id: The ID of the departing agent whose shares they were, or the ID of a new recovery group.
+        path_of: Builds the vault paths; ``paths.succession`` for the agent who verifies the shares of a new group.
     """
     return numbered.read(vault, _bind_signer(path_of, agent_id), [predecessor_id])[predecessor_id]
 
@@ -57,11 +57,13 @@ def read_takeovers(
 def walk_handovers(
     vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str
 ) -> Iterator[tuple[str, bytes, Handover]]:
-    """Yield the vault path, envelope and unverified content of each handover from one agent to another.
+    """Yield each signed message that carries secret shares from the recovery agent ``signer_id`` to ``to_id``.
+
+    Each result has the vault path, the signed bytes and the parsed content. Signatures are not verified.
 
     Args:
         path_of: ``paths.handover`` for shares that the receiving agent keeps; ``paths.replacement`` for shares that are
-            released to compute or verify other shares.
+            only lent to compute or verify other shares.
     """
     for path, envelope in thinned_series.walk(vault, _get_series_prefix(path_of, to_id, signer_id)):
         with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
@@ -71,9 +73,12 @@ def walk_handovers(
 def find_sent_groups(
     vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str, replaced_id: str, successor: Successor | NewGroup
 ) -> set[GroupRef]:
-    """Return the recorded groups whose shares the signer has already sent to another agent for this change of agents.
+    """Return the recovery groups whose secret shares ``signer_id`` has sent to ``to_id`` for a change of agents.
+
+    Each group is given as (key ID, archive record revision, group name).
 
     Args:
+        path_of: Builds the vault paths: those of shares to keep, or of shares lent to compute others.
         replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
     group_refs: set[GroupRef] = set()
@@ -84,9 +89,10 @@ def find_sent_groups(
 
 
 def add_handovers(vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
-    """Store an agent's signed handover statements, as ``sign_handover`` has returned them.
+    """Store the signed statements with which the recovery agent ``signer_id`` sends secret shares to ``to_id``.
 
-    The statement without shares, which names the successor, is stored first: without it the shares would never count.
+    The first of ``envelopes`` (the result of ``sign_handover``) has no shares and only names the successor. It is
+    stored first, because without it the shares would never count.
     """
     succession, *envelopes_with_shares = envelopes
     successor_id = Handover.read_unverified(succession).successor.agent_id
@@ -101,16 +107,17 @@ def add_handovers(vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str
 
 
 def _get_series_prefix(path_of: PathBuilder, to_id: str, signer_id: str) -> str:
-    """Return the vault prefix of the numbered handovers from one agent to another."""
+    """Return the vault path prefix of the numbered messages that carry secret shares from one agent to another."""
     return path_of(to_id, signer_id, 1)[:-1]
 
 
 def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_id: str) -> None:
-    """Store the share releases and handovers that an agent has signed, as ``OutgoingShares.sign`` has returned them.
+    """Store the signed statements with which a recovery agent lends or hands over secret shares to other agents.
 
     Args:
-        last_id: The agent whose handovers are stored last. If that agent has a share, all others have theirs, even
-            after an interrupted run.
+        relay: The statements in base64 by receiving agent, as ``OutgoingShares.sign`` has returned them.
+        last_id: The agent whose shares are stored last. If that agent has a share, all others have theirs, even after
+            an interrupted run.
     """
     for to_id, texts in relay["releases"].items():
         envelopes = [canonical.decode_base64(text) for text in texts]
@@ -122,7 +129,10 @@ def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_i
 
 
 def _read_unverified_header(envelope: bytes) -> successions.HandoverHeader | None:
-    """Return a handover without its shares, or None if it is malformed. The signature is not verified."""
+    """Return who is replaced, by whom, and to whom shares are lent, from a signed transfer of secret shares.
+
+    Return None if it is malformed. The signature is not verified.
+    """
     try:
         handover = Handover.read_unverified(envelope)
     except FormatError:
@@ -133,7 +143,12 @@ def _read_unverified_header(envelope: bytes) -> successions.HandoverHeader | Non
 def add_takeovers(
     vault: Vault, predecessor_id: str, agent_id: str, envelopes: Iterable[bytes], path_of: PathBuilder = paths.takeover
 ) -> None:
-    """Store the signed statements in which an agent accepts shares. See ``read_takeovers`` for the arguments."""
+    """Store the signed statements in which a recovery agent accepts secret shares.
+
+    Args:
+        predecessor_id: The ID of the departing agent whose shares they were, or the ID of a new recovery group.
+        path_of: Builds the vault paths; ``paths.succession`` for the agent who verifies the shares of a new group.
+    """
     for envelope in envelopes:
         numbered.add(vault, _bind_signer(path_of, agent_id), {predecessor_id: _build_content_callback(envelope)})
 
@@ -151,7 +166,10 @@ def _build_content_callback(envelope: bytes) -> Callable[[int], bytes]:
 def walk_unverified_accepted_shares(
     vault: Vault, predecessor_id: str, agent_id: str, path_of: PathBuilder = paths.takeover
 ) -> Iterator[TakenShare]:
-    """Yield the shares that an agent has accepted from a predecessor or in a new group, without checking signatures."""
+    """Yield the secret shares that a recovery agent has stated to accept, without checking the signatures.
+
+    ``predecessor_id`` is the ID of the departing agent whose shares they were, or the ID of a new recovery group.
+    """
     envelopes = read_takeovers(vault, predecessor_id, agent_id, path_of)
     for takeover in Takeover.iter_unverified(envelopes):
         yield from takeover.shares
@@ -160,14 +178,19 @@ def walk_unverified_accepted_shares(
 def walk_accepted_shares(
     vault: Vault, predecessor_id: str, agent: RecordedAgent | RecoveryAgent, *series: PathBuilder
 ) -> Iterator[TakenShare]:
-    """Yield the shares that an agent has accepted from a predecessor or in a new group, with a valid signature."""
+    """Yield the secret shares that a recovery agent has accepted in validly signed statements.
+
+    Args:
+        predecessor_id: The ID of the departing agent whose shares they were, or the ID of a new recovery group.
+        series: Functions that build the vault paths at which to look for the statements.
+    """
     for path_of in series:
         envelopes = read_takeovers(vault, predecessor_id, agent.agent_id, path_of)
         yield from iter_verified_shares(envelopes, agent.signing_certificate, agent.agent_id, predecessor_id)
 
 
 def list_groups(revisions: ValidRevisions) -> Iterator[tuple[GroupRef, RecordedGroup]]:
-    """Yield every recovery group of these revisions, with its key ID, revision number and name."""
+    """Yield ((key ID, revision number, group name), group) for every recovery group in these archive records."""
     for key_id, series in revisions.items():
         for revision in series:
             for group in revision.groups:
@@ -175,7 +198,7 @@ def list_groups(revisions: ValidRevisions) -> Iterator[tuple[GroupRef, RecordedG
 
 
 def list_group_member_ids(revisions: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
-    """Return the IDs of all members of this agent's recovery groups in these revisions, including the agent's own."""
+    """Return the IDs of all members of this agent's recovery groups in these archive records, including the agent."""
     member_ids: set[str] = set()
     for series in revisions.values():
         for revision in series:
@@ -187,7 +210,7 @@ def list_group_member_ids(revisions: Mapping[str, Iterable[Record]], agent_id: s
 
 
 def get_signer_id(path: str) -> str:
-    """Return the signer's agent ID from the vault path of a handover, release or succession statement."""
+    """Return the ID of the recovery agent who signed a statement about a change of agents, from its vault path."""
     return path.split("/")[3]
 
 
@@ -201,6 +224,10 @@ class HandoverIndex:
     """
 
     def __init__(self, vault: Vault, path_of: PathBuilder, to_id: str) -> None:
+        """Start an empty index of the secret shares that other recovery agents have sent to the agent ``to_id``.
+
+        ``path_of`` builds the vault paths to read: those of shares to keep, or of shares lent to compute others.
+        """
         self._vault = vault
         self._path_of = path_of
         self._to_id = to_id
@@ -210,7 +237,7 @@ class HandoverIndex:
         self._read_cached = lru_cache(maxsize=4)(self._read)
 
     def add_signers(self, signer_ids: Iterable[str]) -> None:
-        """Add the handovers from these agents to the index."""
+        """Add to the index the secret shares that these recovery agents have sent, without checking signatures."""
         for signer_id in set(signer_ids) - self._signers:
             self._signers.add(signer_id)
             for path, _envelope, handover in walk_handovers(self._vault, self._path_of, self._to_id, signer_id):
@@ -218,13 +245,16 @@ class HandoverIndex:
                     self._paths.setdefault(share.group_ref, []).append(path)
 
     def find(self, group_ref: GroupRef) -> Iterator[tuple[str, bytes, HandedShare]]:
-        """Yield the signer's ID, the envelope and the encrypted share of each handover for one recorded group."""
+        """Yield the signer's ID, signed message and encrypted secret share of each transfer for one recovery group.
+
+        ``group_ref`` is the key ID, the revision of its archive record, and the group's name.
+        """
         for path in self._paths.get(group_ref, ()):
             envelope, shares = self._read_cached(path)
             yield get_signer_id(path), envelope, shares[group_ref]
 
     def read(self, group_refs: Iterable[GroupRef]) -> dict[str, list[bytes]]:
-        """Return, by signer ID, the envelopes of the handovers that contain shares of these recorded groups."""
+        """Return, by signer ID, the signed messages that carry secret shares for these recovery groups."""
         statements: dict[str, list[bytes]] = {}
         visited = set()
         for group_ref in group_refs:
@@ -237,14 +267,14 @@ class HandoverIndex:
         return statements
 
     def read_encoded(self, group_refs: Iterable[GroupRef]) -> dict[str, list[str]]:
-        """Return, by signer ID and in base64, the handovers that contain shares of these recorded groups."""
+        """Return, by signer ID and in base64, the signed messages with secret shares for these recovery groups."""
         encoded = {}
         for signer_id, envelopes in self.read(group_refs).items():
             encoded[signer_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
         return encoded
 
     def _read(self, path: str) -> tuple[bytes, dict[GroupRef, HandedShare]]:
-        """Read one handover from the vault, and return its envelope and its shares by recorded group."""
+        """Read one signed transfer of secret shares from the vault; return its bytes and its shares by group."""
         envelope = self._vault.read([path])[path]
         handover = Handover.read_unverified(envelope)
         return envelope, {share.group_ref: share for share in handover.shares}

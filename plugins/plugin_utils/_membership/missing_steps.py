@@ -34,7 +34,8 @@ def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: 
 
     Args:
         names: The agents' names by ID.
-        missing: The result rows of the revisions that still have the old group.
+        group, group_id: The new group's name and ID.
+        missing: The module's results for the archive records that still have the old group.
     """
     group_refs = {(row["key_id"], row["record"], group) for row in missing}
     statements = read_statements_about(vault, names, group_id)
@@ -60,12 +61,12 @@ def explain_agent(
     successor_ids: Collection[str],
     missing: Iterable[Row],
 ) -> str:
-    """Return a message about what must happen before a successor can replace the departing agent ``name``.
+    """Return a message about what must happen before a successor can replace the departing recovery agent ``name``.
 
     Args:
         names: The agents' names by ID.
         successor_ids: The IDs of all agents in ``recovery_groups``.
-        missing: The result rows of the revisions that still have the departing agent.
+        missing: The module's results for the archive records that still have the departing agent.
     """
     try:
         statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
@@ -109,7 +110,7 @@ def explain_agent(
 def explain_missing_handover(
     vault: Vault, names: Mapping[str, str], name: str, departing_ids: Collection[str], successor_id: str
 ) -> str:
-    """Return a message about what must happen before a successor receives any shares of the agent ``name``."""
+    """Return a message about who must act before a successor receives any secret shares of the agent ``name``."""
     about_successor = _parse_handovers(read_statements_about(vault, names, successor_id))
     statements = _select_by_departing_agent(about_successor, departing_ids)
     released = _describe_released(statements, names)
@@ -124,17 +125,23 @@ def explain_missing_handover(
 def _select_by_departing_agent(
     statements: Iterable[tuple[str, Handover]], departing_ids: Collection[str]
 ) -> list[tuple[str, Handover]]:
-    """Return the handovers, each with its signer's ID, that name a successor for one of these agents."""
+    """Return those (signer ID, statement) pairs that name a successor for one of these departing recovery agents."""
     return [(signer_id, handover) for signer_id, handover in statements if handover.agent_id in departing_ids]
 
 
 def read_statements_about(vault: Vault, signer_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
-    """Return the signer's ID and envelope of each statement by these agents about a successor or a new group."""
+    """Return (signer ID, signed bytes) for each statement by these recovery agents about one change of agents.
+
+    ``successor_id`` identifies the change: it is the ID of the incoming agent, or of the new recovery group.
+    """
     return read_signed_statements(vault, {(successor_id, signer_id) for signer_id in signer_ids})
 
 
 def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey]) -> list[tuple[str, bytes]]:
-    """Return the signer's ID and envelope of each succession statement with one of these (successor ID, signer ID)."""
+    """Return (signer ID, signed bytes) for the recovery agents' statements about a change of agents, unverified.
+
+    ``statement_keys`` selects them by pairs of the incoming agent's or new recovery group's ID, and the signer's ID.
+    """
     statements = []
     for (_successor_id, signer_id), envelopes in current_revisions.read_succession_statements(
         vault, statement_keys
@@ -145,7 +152,7 @@ def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey])
 
 
 def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
-    """Return whether any statement in the vault names a successor for one of these agents."""
+    """Return whether any signed statement in the vault names a replacement for one of these recovery agents."""
     try:
         return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
     except VaultForbidden:  # as in explain_agent
@@ -153,20 +160,26 @@ def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
 
 
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
-    """Yield the signer's ID and unverified content of each statement in the vault that names a successor."""
+    """Yield (signer ID, unverified content) for each statement in the vault that names a recovery agent's successor."""
     objects = paging.walk_objects(vault, "approvals/succession/")
     return _parse_handovers((handovers.get_signer_id(path), envelope) for path, envelope in objects)
 
 
 def _parse_handovers(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
-    """Parse each envelope as an unverified handover and yield it with its signer's ID, skipping other statements."""
+    """Parse (signer ID, signed bytes) pairs as statements that transfer secret shares, skipping any other kind.
+
+    Signatures are not verified.
+    """
     for signer_id, envelope in statements:
         with contextlib.suppress(FormatError):  # a prover's takeover, or a malformed statement
             yield signer_id, Handover.read_unverified(envelope)
 
 
 def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mapping[str, str]) -> str:
-    """Return the start of a sentence such as "A, B released shares to C, and C", or "" if no shares were released."""
+    """Describe which recovery agents have lent their secret shares to another, who must combine them; or return "".
+
+    The text is the start of a sentence, such as "A, B released shares to C, and C".
+    """
     signers_by_recipient: dict[str, set[str]] = {}
     for signer_id, handover in statements:
         recipient = names.get(handover.recipient_id, "")
@@ -181,7 +194,7 @@ def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mappin
 
 
 def _has_unaccepted_shares(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
-    """Return whether the statement's successor was sent shares of these keys that they have not yet accepted."""
+    """Return whether the new agent named in ``succession`` was sent secret shares of these keys, yet to be accepted."""
     successor_id = succession.successor.agent_id
     accepted = {
         share.group_ref for share in handovers.walk_unverified_accepted_shares(vault, succession.agent_id, successor_id)
@@ -196,10 +209,10 @@ def _has_unaccepted_shares(vault: Vault, signer_id: str, succession: Handover, k
 
 
 def find_latest_resharing(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:
-    """Return the ID of the agent who last created shares for a new group, and that group; or None if no agent has.
+    """Return the ID of the agent who last created secret shares for a new recovery group, and that group; or None.
 
     Args:
-        statements: The old agents' statements about the new group, each with its signer's ID.
+        statements: The old agents' signed statements about the new group, each with its signer's ID.
     """
     resharings: list[tuple[str, str, NewGroup]] = []
     for signer_id, envelope in statements:
@@ -216,11 +229,13 @@ def find_latest_resharing(statements: Iterable[tuple[str, bytes]]) -> tuple[str,
 def list_pending_agents(
     vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef]
 ) -> list[Successor]:
-    """Return the new group's agents who have not accepted all their new shares. The verifying agent is listed last.
+    """Return the agents of a new recovery group who have not accepted all their secret shares.
+
+    The agent who verifies the new shares is listed last.
 
     Args:
         dealer_id: The ID of the old agent who created the shares.
-        group_refs: The recorded groups whose new shares count.
+        group_refs: The replaced groups whose new shares count, as (key ID, archive record revision, group name).
     """
     awaited = []
     for agent in sorted(new_group.agents, key=lambda agent: agent.agent_id == new_group.prover_id):
@@ -232,7 +247,10 @@ def list_pending_agents(
 def _has_unaccepted_new_shares(
     vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef], agent_id: str
 ) -> bool:
-    """Return whether a new agent has yet to accept a share that the dealer created for one of these recorded groups."""
+    """Return whether an agent of a new recovery group has yet to accept a secret share for one of ``group_refs``.
+
+    ``dealer_id`` is the ID of the old agent who created the shares.
+    """
     path_of = paths.succession if agent_id == new_group.prover_id else paths.takeover
     accepted = {
         share.share for share in handovers.walk_unverified_accepted_shares(vault, new_group.agent_id, agent_id, path_of)
@@ -247,10 +265,10 @@ def _has_unaccepted_new_shares(
 
 
 def describe_pending_agents(new_group: NewGroup, awaited: Iterable[Successor]) -> str:
-    """Return a message about which agents of a new group must still accept or verify their shares.
+    """Return a message about which agents of a new recovery group must still accept or verify their secret shares.
 
     Args:
-        awaited: The result of ``list_pending_agents``.
+        awaited: The agents who have not accepted theirs, from ``list_pending_agents``.
     """
     awaited = list(awaited)
     others = [agent.name for agent in awaited if agent != new_group.prover]

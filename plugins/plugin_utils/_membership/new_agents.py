@@ -32,9 +32,10 @@ class UnconfirmedAgents:
 
 
 def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysInVault) -> UnconfirmedAgents:
-    """Return the pending and declined handovers to the groups' agents who lack a share of one of these archived keys.
+    """Find the new recovery agents to whom the transfer of secret shares is still pending, or was declined.
 
-    The result also warns about agents who already have shares although their handover was declined.
+    An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. The result has a
+    warning for each, and also for agents who already have shares although the transfer to them was declined.
     """
     names = {}
     for group in groups:
@@ -64,7 +65,7 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
 
 
 def _describe_declined(agent: str, detail: str) -> str:
-    """Return the cause and the remedy for a new agent who gets no shares of archived keys."""
+    """Return the cause and remedy for a new recovery agent to whom the transfer of secret shares was declined."""
     return (
         f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). New keys are still "
         "archived to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
@@ -73,7 +74,7 @@ def _describe_declined(agent: str, detail: str) -> str:
 
 
 def _describe_pending(agent: str) -> str:
-    """Return the warning about a new agent who gets shares before their handover is complete."""
+    """Return the warning that archiving gives a new recovery agent secret shares before other agents confirmed them."""
     return (
         f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
         "gives them shares of existing keys all the same. Complete the handover with the playbook agents"

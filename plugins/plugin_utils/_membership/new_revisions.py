@@ -60,7 +60,7 @@ def build_recorded_agent(
 
 
 def get_share_path(agent_id: str, share: HandedShare) -> str:
-    """Return the vault path for an agent's encrypted share, which depends on whether it has a post-quantum layer."""
+    """Return the vault path for an agent's encrypted secret share, which differs if it has ML-KEM encryption."""
     if share.message_digest:
         return paths.layered_share(agent_id, share.digest)
     return paths.share(agent_id, share.digest)
@@ -69,11 +69,15 @@ def get_share_path(agent_id: str, share: HandedShare) -> str:
 def plan(
     valid: ValidRevisions, in_use: ValidRevisions, change: MembershipChange
 ) -> tuple[list[Row], list[Record], dict[str, bytes]]:
-    """Compute the revisions and shares that a change of agents adds to the archive, without writing anything.
+    """Compute the archive record revisions and secret shares that a change of recovery agents adds; write nothing.
+
+    Args:
+        valid: The valid revisions of each key's archive record.
+        in_use: Those of them that no later revision supersedes.
 
     Returns:
-        A result row for each affected revision that was not completed earlier, the new revisions, and their encrypted
-        shares by vault path.
+        The module's result for each affected revision that was not completed earlier, the new revisions, and their
+        encrypted shares by vault path.
     """
     rows: list[Row] = []
     revisions_to_add: list[Record] = []
@@ -100,7 +104,7 @@ def plan(
 
 
 def _list_object_names(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
-    """Return the digest of the sealed key and the names of all encrypted shares, by which revisions are compared."""
+    """Return the encrypted key's digest and the names of all its encrypted shares, for comparing archive records."""
     names = [sealed_key]
     for group in groups:
         for agent in group.agents:
@@ -109,7 +113,7 @@ def _list_object_names(sealed_key: str, groups: Iterable[RecordedGroup]) -> list
 
 
 def _build_row(revision: Record, is_completed: bool) -> Row:
-    """Return the result row that reports whether the change of agents was completed for a revision."""
+    """Return one entry of the module's ``results``: whether an archive record's change of agents was completed."""
     return {
         "key_id": revision.key_id,
         "record": revision.number,

@@ -22,6 +22,7 @@ class RecordedMembers:
     """The current and former agents and groups, from one pass over the records. ``names`` maps agent IDs to names."""
 
     def __init__(self, vault: Vault) -> None:
+        """Collect the names and IDs of all current and former recovery agents and groups from the archive records."""
         self.names: dict[str, str] = {}
         self._ids_by_name: dict[str, set[str]] = {}
         self._groups: set[str] = set()
@@ -33,7 +34,10 @@ class RecordedMembers:
                     self._ids_by_name.setdefault(agent.name, set()).add(agent.agent_id)
 
     def resolve(self, option: str, label: str) -> set[str]:
-        """Return the agent IDs that a name or agent ID refers to, or raise AgentUnknown with the nearest match."""
+        """Return the IDs of the recovery agents whose name or ID is ``label``, or raise AgentUnknown.
+
+        The error names the module option ``option``, and suggests the nearest match.
+        """
         if label in self.names:
             return {label}
         if label not in self._ids_by_name:
@@ -59,7 +63,10 @@ class RecordedMembers:
 
 
 def require_agent(name: str, recorded: Collection[str]) -> None:
-    """Raise AgentUnknown, with the nearest match, if there are recorded agent names and this is not one of them."""
+    """Raise AgentUnknown, suggesting the nearest match, unless ``name`` is among the archive records' agent names.
+
+    If ``recorded`` is empty, any name is accepted.
+    """
     if recorded and name not in recorded:
         raise AgentUnknown(
             f"agent: the records of these keys do not name an agent {name!r}{suggest(name, recorded)}; use your name "

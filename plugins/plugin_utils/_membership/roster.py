@@ -67,7 +67,10 @@ class Agent:
 
     @property
     def can_approve(self) -> bool:
-        """Whether the agent's keys presumably work: they are not reported as lost, and the last proof did not fail."""
+        """Whether the recovery agent's keys presumably work.
+
+        They must not be reported as lost, nor have failed the latest test of decrypting the agent's secret shares.
+        """
         if self.is_lost:
             return False
         return self.proof is None or not self.proof.failed
@@ -82,6 +85,12 @@ class Roster:
         problems: Iterable[str] = (),
         recovery_groups: Sequence[Mapping[str, Any]] = (),
     ) -> None:
+        """Index the current recovery agents by their keys.
+
+        Args:
+            problems: A message for each agent whose certificates cannot be read.
+            recovery_groups: The option of that name, which has the thresholds and the names of lost agents.
+        """
         self._recovery_groups = recovery_groups
         self._lost_names = frozenset(_list_lost_names(recovery_groups))
         self.agents = tuple(agents)
@@ -94,7 +103,7 @@ class Roster:
         self._by_keys = {(agent.agent_id, agent.signer_id): agent for agent in self.agents}
 
     def find(self, recorded: RecordedAgent) -> Agent | None:
-        """Return the current agent who has both the encryption and the signing key of a recorded agent, or None."""
+        """Return the current recovery agent with the encryption and signing keys that a record lists, or None."""
         return self._by_keys.get((recorded.agent_id, _read_key_id(recorded.signing_certificate)))
 
     def is_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
@@ -105,9 +114,9 @@ class Roster:
         return (group_name, recorded.name) in self._lost_names
 
     def is_reported_lost(self, group_name: str, recorded: RecordedAgent) -> bool:
-        """Return whether the inventory itself reports the agent as lost.
+        """Return whether the inventory itself reports a recovery agent as lost.
 
-        A failed proof of share decryption does not count here, because a forged record can cause one.
+        A failed test of decrypting their secret shares does not count here, because a forged record can cause one.
         """
         agent = self.find(recorded)
         if agent is not None:
@@ -115,7 +124,7 @@ class Roster:
         return self.is_lost(group_name, recorded)
 
     def meets_threshold(self, group: RecordedGroup) -> bool:
-        """Return whether a recorded group has at least the threshold of a group with the same name in the inventory."""
+        """Return whether an archive record's recovery group has at least the inventory's threshold for its name."""
         for option in self._recovery_groups:
             if str(option.get("name")) != group.name:
                 continue
@@ -124,7 +133,10 @@ class Roster:
         return False
 
     def treat_absent_as_lost(self) -> Roster:
-        """Return a copy of the list of agents in which those whom the vault records as absent count as lost."""
+        """Return a copy of the list of recovery agents in which those whom the vault records as absent count as lost.
+
+        Absent means recorded as lost, as departed, or as unable to decrypt their secret shares.
+        """
         agents = []
         for agent in self.agents:
             if agent.absence:
@@ -137,12 +149,13 @@ class Roster:
 def read_roster(
     vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()
 ) -> Roster:
-    """Return the agents of ``recovery_groups``, with their proofs of share decryption and absences from the vault.
+    """Return the agents of ``recovery_groups``, with what the vault records about their availability.
 
-    Expired certificates and repeated groups are accepted.
+    That is each agent's latest test of decrypting their secret shares, and whether they are recorded as absent. Expired
+    certificates and repeated groups are accepted.
 
     Args:
-        archived: The revisions of each key. If there are no groups, the agents of the latest revisions are used.
+        archived: The revisions of each key's archive record. Without groups, the agents of the latest ones are used.
 
     Raises:
         RecoveryGroupError: ``lost`` names an agent who is not in the group.
@@ -154,7 +167,7 @@ def read_roster(
 
 
 def build_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
-    """Return the agents of ``recovery_groups``, or else of each key's latest revision, without reading the vault.
+    """Return the agents of ``recovery_groups``, or else of each key's latest archive record, without reading the vault.
 
     An agent who is listed several times with the same keys is returned once, with all their groups.
     """
@@ -178,14 +191,17 @@ def build_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterabl
 
 
 def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
-    """Yield the group name and agent name for each entry of the groups' option ``lost``."""
+    """Yield the group name and agent name for each recovery agent whom a group's option ``lost`` reports as lost."""
     for group in recovery_groups:
         for name in groups.list_lost_names(group):
             yield str(group.get("name")), name
 
 
 def _add_vault_state(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
-    """Return the agent with their latest proof of share decryption, and their absence unless the proof cancels it."""
+    """Return the recovery agent with the result of their latest test of decrypting their secret shares.
+
+    ``absence`` (recorded as lost, left or failed) is added too, unless the agent has passed that test since.
+    """
     proofs = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate})
     proof = proofs.get(agent.agent_id)
     state = None
@@ -214,12 +230,18 @@ def _iter_inventory_agents(recovery_groups: Sequence[Mapping[str, Any]], problem
 
 
 def _read_certificate(option: Mapping[str, Any], member: str, where: str) -> bytes:
-    """Return one certificate of an agent's option as DER, even if it has expired. ``where`` prefixes error messages."""
+    """Return the certificate ``member`` from a recovery agent's inventory entry as DER, even if it has expired.
+
+    ``where`` prefixes error messages.
+    """
     return agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
 
 
 def _iter_recorded_agents(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
-    """Yield the agents of each key's latest revision once per group, unless their signing certificate is unusable."""
+    """Yield the recovery agents in each key's latest archive record, once per recovery group.
+
+    Agents whose signing certificate is unusable are skipped.
+    """
     distinct: dict[tuple[str, str, bytes, bytes], None] = {}  # an ordered set
     for revisions in archived:
         if not revisions:

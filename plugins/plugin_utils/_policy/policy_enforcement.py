@@ -174,7 +174,7 @@ def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> I
 
 
 def _depends_on_host(policy: Policy, item: private_key.KeyItem) -> bool:
-    """Return whether the resulting key depends on the host, which may keep an existing key or apply a default."""
+    """Return whether a policy check of this key needs the host, which may keep an existing key or apply a default."""
     if item["state"] == "absent":
         return False
 
@@ -193,7 +193,7 @@ def _evaluate_prediction(
 ) -> LocatedViolations:
     """Return the policy violations of the keys as the host predicts them in check mode.
 
-    A key is skipped if it can be replaced or removed only after the controller has confirmed its archive.
+    A key is skipped if it can be replaced or removed only after the controller has confirmed that it is archived.
     """
     unconfirmed = reply.relay.get("unconfirmed", []) if reply.relay else []
     unconfirmed_locations = {item["key"] for item in unconfirmed}
@@ -235,7 +235,7 @@ def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr
 
     Args:
         option: The value of the option ``policy``.
-        facts: The host's result row for each item, or the items themselves before the host has been called.
+        facts: The host's result for each CSR, or the same options as ``items`` before the host has been called.
     """
     policy = policy_loading.load_policy(option)
     violations: LocatedViolations = []
@@ -246,7 +246,10 @@ def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr
 
 
 def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Row) -> list[Violation]:
-    """Return the policy violations of one CSR: its algorithm, its usage extensions, and a waived archive check."""
+    """Return the policy violations of one CSR: in its algorithm, in its usage extensions, or by skipping archiving.
+
+    ``item`` has the CSR's options. ``facts`` is the host's result for it, or ``item`` before the host has been called.
+    """
     usage = facts["usage"]
     purposes = facts.get("extended_key_usage")
     algorithm, key_usage = _read_host_facts(facts)
@@ -266,7 +269,7 @@ def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Ro
 
 
 def _read_host_facts(facts: csr.KeyItem | csr.Row) -> tuple[str | None, list[str] | None]:
-    """Return the algorithm and the key usage from a host's row. An item has neither, so both are None."""
+    """Return the algorithm and keyUsage from the host's result for a CSR; both are None if given the CSR's options."""
     row = cast(csr.Row, facts)
     return row.get("algorithm"), row.get("key_usage")
 
@@ -308,10 +311,14 @@ def check_recovery_groups(
 
 
 def build_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
-    """Build a function that returns a refusal if the policy forbids archiving keys of a usage, and otherwise None."""
+    """Build a function that takes a key usage, and returns an error if the policy forbids archiving it, or else None.
+
+    ``option`` is the value of the option ``policy``.
+    """
     policy = policy_loading.load_policy(option)
 
     def find_refusal(usage: str | None) -> Refusal | None:
+        """Return the error class and message if an enforced policy rule forbids archiving keys of this usage."""
         if not usage:
             return None
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=True):

@@ -40,7 +40,10 @@ _CRYPTOPERIODS = (
 
 
 def evaluate_algorithm(policy: Policy, usage: str | None, algorithm: str | None) -> Violations:
-    """Evaluate a key's algorithm, such as ``rsa-3072``, against ``algorithms`` and ``deprecated_algorithms``."""
+    """Return the violations of the policy rules ``algorithms`` and ``deprecated_algorithms`` by a key's algorithm.
+
+    ``algorithm`` is a name such as ``rsa-3072``; None means unknown, and violates nothing.
+    """
     rules = policy.get_rules(usage)
     if algorithm is None:
         return ()
@@ -58,7 +61,7 @@ def evaluate_algorithm(policy: Policy, usage: str | None, algorithm: str | None)
 
 
 def evaluate_protection(policy: Policy, usage: str | None, storage: str | None) -> Violations:
-    """Evaluate where a key is stored, ``file`` or ``token``, against the rule ``protection``."""
+    """Return a violation if the policy rule ``protection`` forbids where a key is stored: ``file`` or ``token``."""
     rule = policy.get_rules(usage).get("protection")
     allowed = _list_values(rule)
     if rule is None or storage is None or storage in allowed:
@@ -122,7 +125,10 @@ def _evaluate_encryption(rule: Rule, usage: str | None, encrypted: bool) -> list
 
 
 def evaluate_archive(policy: Policy, usage: str | None, archived: bool | None) -> Violations:
-    """Evaluate whether a key is, or will be, archived against the rule ``archive``."""
+    """Return a violation if the policy requires archiving a key that is not archived, or forbids it for one that is.
+
+    ``archived`` also covers a key that is about to be archived; None means unknown, and violates nothing.
+    """
     rule = policy.get_rules(usage).get("archive")
     if rule is None or archived is None:
         return ()
@@ -178,7 +184,9 @@ def evaluate_recovery_groups(policy: Policy, usage: str | None, groups: Iterable
 def evaluate_post_quantum_layer(
     policy: Policy, usage: str | None, groups: Iterable[tuple[str, int, int]], without_layer: Iterable[str] = ()
 ) -> Violations:
-    """Evaluate the rule ``post_quantum_layer``: agents without a post-quantum key must not be able to recover a key.
+    """Return violations if the policy requires post-quantum encryption of archived keys, and it is not ensured.
+
+    Under the rule ``post_quantum_layer``, the recovery agents without a post-quantum key must not form a quorum.
 
     Args:
         groups: For each recovery group, its name, its threshold and the number of agents without a post-quantum key.

@@ -153,9 +153,10 @@ def _build_policy(document: Mapping[str, Any]) -> Policy:
 
 
 def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
-    """Yield the usage, rule name and rule for everything that a document sets, beginning with ``all_usages``.
+    """Yield the key usage, rule name and rule for everything that a policy document sets itself, without inheriting.
 
-    The rule is None where the document removes an inherited rule.
+    The section ``all_usages`` comes first. The rule is None where the document removes an inherited rule. ``name`` is
+    the policy's name.
     """
     fallback_source = name if name == _UNNAMED else f"policy {name}"
     source = str(document.get("source", fallback_source))
@@ -169,7 +170,12 @@ def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[st
 
 
 def _read_rule(name: str, definition: object, default_source: str, origin: str) -> Rule | None:
-    """Parse a rule that is written as a bare value or as a dictionary; return None if its value is null."""
+    """Parse a policy rule that is written as a bare value or as a dictionary; return None if its value is null.
+
+    Args:
+        default_source: The standard or document to cite if the rule cites none.
+        origin: The name of the policy that sets the rule.
+    """
     members = definition if isinstance(definition, Mapping) else {"value": definition}
     value = members["value"]
     if value is None:

@@ -7,10 +7,10 @@
 A policy is used in three steps:
 
 1. ``load_policy`` returns the policy, or raises PolicyError with every error in its document.
-2. A function such as ``judge_algorithm`` returns a tuple of ``Violation``, from which the audit builds findings.
+2. A function such as ``evaluate_algorithm`` returns a tuple of ``Violation``, from which the audit builds findings.
 3. ``refuse_violations`` raises PolicyRefused if a violated rule is enforced.
 
-``policy_loading`` and ``policy_judge`` do not depend on tasks. If a usage is None or ``conflict``, the rules of
+``policy_loading`` and ``policy_evaluation`` do not depend on tasks. If a usage is None or ``conflict``, the rules of
 ``all_usages`` apply.
 """
 
@@ -59,7 +59,10 @@ class Policy:
     rules: Mapping[str | None, Mapping[str, Rule]] = field(repr=False)
 
     def get_rules(self, usage: str | None) -> Mapping[str, Rule]:
-        """Return the rules for a usage by name; if the usage is None or ``conflict``, those that apply to every key."""
+        """Return the rules for keys of one usage, by rule name.
+
+        If the usage is unknown (None) or ambiguous (``conflict``), return the rules that apply to every key.
+        """
         return self.rules.get(usage, self.rules[None])
 
 

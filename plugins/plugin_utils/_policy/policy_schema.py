@@ -82,10 +82,12 @@ class _Checker:
                 yield from check(schema[keyword], value, path, schema)
 
     def _is_valid(self, schema: Schema, value: object, path: str) -> bool:
+        """Return whether a value has no errors under a JSON Schema."""
         first_error = next(self.check(schema, value, path), None)
         return first_error is None
 
     def _check_ref(self, target: str, value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield a value's errors under the subschema that the JSON Schema keyword ``$ref`` points to."""
         target_schema = self._root
         for part in target.removeprefix("#/").split("/"):
             target_schema = target_schema[part]
@@ -94,22 +96,26 @@ class _Checker:
     def _check_type(
         self, expected: str | list[str], value: object, path: str, schema: Schema
     ) -> Iterator[SchemaProblem]:
+        """Yield an error unless a value has one of the JSON types in the JSON Schema keyword ``type``."""
         names = [expected] if isinstance(expected, str) else expected
         actual = _get_json_type(value)
         if actual not in names and not (actual == "integer" and "number" in names):
             yield path, _get_error_message(schema, f"must be {' or '.join(names)}, not {actual}")
 
     def _check_const(self, expected: object, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield an error unless a value equals the JSON Schema keyword ``const``."""
         if not _is_json_equal(value, expected):
             yield path, _get_error_message(schema, f"must be {expected!r}")
 
     def _check_enum(self, choices: list[object], value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield an error unless a value is one of the choices in the JSON Schema keyword ``enum``."""
         if not any(_is_json_equal(value, choice) for choice in choices):
             names = [str(choice) for choice in choices if choice is not None]
             message = _get_error_message(schema, f"{_format_value(value)} is not one of {', '.join(names)}")
             yield path, message + suggest(value, names)
 
     def _check_pattern(self, pattern: str, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield an error if a string does not match the regular expression in the JSON Schema keyword ``pattern``."""
         if isinstance(value, str) and not re.search(pattern, value):
             message = _get_error_message(schema, f"does not match {pattern}")
             yield path, f"{_format_value(value)} {message}"
@@ -118,6 +124,7 @@ class _Checker:
         """Build the check of a lower limit on ``measure(value)``, which applies only to values of the given types."""
 
         def check(minimum: int, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+            """Yield an error if a number, or the length of a string or list, is below the JSON Schema's minimum."""
             if isinstance(value, types) and not isinstance(value, bool) and measure(value) < minimum:
                 message = f"must be at least {minimum}" if types[0] is int else "must not be empty"
                 yield path, _get_error_message(schema, message)
@@ -127,17 +134,20 @@ class _Checker:
     def _check_unique_items(
         self, is_required: bool, value: object, path: str, _schema: Schema
     ) -> Iterator[SchemaProblem]:
+        """Yield an error for each repeated list item, if the JSON Schema keyword ``uniqueItems`` is true."""
         if is_required and isinstance(value, list):
             for index, item in enumerate(value):
                 if any(_is_json_equal(item, other) for other in value[:index]):
                     yield f"{path}[{index}]", f"{_format_value(item)} occurs twice in the list"
 
     def _check_items(self, item_schema: Schema, value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield the errors of each list item under the subschema in the JSON Schema keyword ``items``."""
         if isinstance(value, list):
             for index, item in enumerate(value):
                 yield from self.check(item_schema, item, f"{path}[{index}]")
 
     def _check_required(self, names: list[str], value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield an error for each name in the JSON Schema keyword ``required`` that a dictionary lacks."""
         if isinstance(value, Mapping):
             for name in names:
                 if name not in value:
@@ -146,6 +156,7 @@ class _Checker:
     def _check_properties(
         self, schemas: dict[str, Schema], value: object, path: str, _schema: Schema
     ) -> Iterator[SchemaProblem]:
+        """Yield the errors of a dictionary's members under their schemas in the JSON Schema keyword ``properties``."""
         if isinstance(value, Mapping):
             for name, item in value.items():
                 if name in schemas:
@@ -163,10 +174,12 @@ class _Checker:
                     yield _extend_path(path, name), "is unknown" + hint
 
     def _check_any_of(self, schemas: list[Schema], value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield an error unless a value matches one of the subschemas in the JSON Schema keyword ``anyOf``."""
         if not any(self._is_valid(alternative, value, path) for alternative in schemas):
             yield path, _get_error_message(schema, "matches none of the allowed forms")
 
     def _check_if(self, condition: Schema, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        """Yield a value's errors under the JSON Schema's ``then`` if it matches ``condition``, or under ``else``."""
         branch = "then" if self._is_valid(condition, value, path) else "else"
         yield from self.check(schema[branch], value, path)
 

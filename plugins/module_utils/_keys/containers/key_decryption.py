@@ -54,7 +54,7 @@ def decrypt_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
 
 
 def load_with_cryptography(loader_name: str, data: bytes, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
-    """Load a private key with cryptography, which drops the usage attribute.
+    """Load a private key with the cryptography library, which drops its PKCS#8 keyUsage attribute.
 
     Args:
         loader_name: The library's function, such as ``load_ssh_private_key``.
@@ -83,7 +83,10 @@ def load_with_cryptography(loader_name: str, data: bytes, passphrase: str | None
 
 
 def _decrypt_unknown_scheme(data: bytes, passphrase: str, scheme: str) -> pkcs8.PrivateKeyInfo:
-    """Try to decrypt a scheme that pbes2.py does not support. cryptography may, but does not report whether it does."""
+    """Try other libraries on a PKCS#8 key whose encryption scheme pbes2.py lacks; raise FormatError on failure.
+
+    The cryptography library may support the scheme, but its errors do not tell that from a wrong passphrase.
+    """
     try:
         return _decrypt_legacy_scheme(data, passphrase)
     except (WrongPassphrase, UnsupportedAlgorithm) as error:

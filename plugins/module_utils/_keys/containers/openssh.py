@@ -85,7 +85,7 @@ def _read_dsa(prime: bytes, rest: bytes) -> bytes:
 
 
 def _read_header(content: bytes) -> tuple[bytes, bytes]:
-    """Return the cipher name and the remaining bytes."""
+    """Return the cipher name of a base64-decoded OpenSSH private key, and the bytes after it."""
     if not content.startswith(_MAGIC):
         raise FormatError("not an OpenSSH private key")
     return _read_string(content[len(_MAGIC) :])

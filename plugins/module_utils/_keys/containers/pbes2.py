@@ -196,6 +196,7 @@ def _read_algorithm(element: der.Element) -> tuple[str, der.Element]:
 
 
 def _read_pair(element: der.Element) -> list[der.Element]:
+    """Return the two elements of a DER SEQUENCE; raise FormatError for any other count."""
     fields = element.expect(der.SEQUENCE).children()
     if len(fields) != 2:
         raise FormatError("not an encrypted private key")

@@ -116,6 +116,7 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
 
 class _Reader:
     def __init__(self, passphrase: str | None, has_time_left: Callable[[], bool]) -> None:
+        """Start an empty result; ``has_time_left`` is asked before each decryption."""
         self._passphrase = passphrase
         self._has_time_left = has_time_left
         self._remaining_bags = _MAX_BAGS

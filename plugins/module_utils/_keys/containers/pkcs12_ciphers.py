@@ -37,7 +37,7 @@ _BLOCK_SIZE = 8
 
 
 def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str, max_iterations: int) -> bytes:
-    """Decrypt an ASN.1 SEQUENCE that is encrypted with one of ``SCHEMES``.
+    """Decrypt an ASN.1 SEQUENCE that is encrypted with the legacy PKCS#12 scheme ``oid`` (3DES, RC2 or RC4).
 
     Raises:
         WrongPassphrase: No encoding of the passphrase decrypts the data.
@@ -61,6 +61,7 @@ def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str
 
 
 def _decrypt_with_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:
+    """Decrypt with ``3des``, ``rc2`` or ``rc4``, keeping any padding; ``derive`` supplies the IV."""
     if cipher == "3des":
         decryptor = Cipher(
             legacy_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.IV, _BLOCK_SIZE))

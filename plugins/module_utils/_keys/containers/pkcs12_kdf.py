@@ -43,7 +43,7 @@ class Derivation:
         self._input = self._repeat_to_block_size(salt) + self._repeat_to_block_size(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:
-        """Derive ``size`` bytes for a purpose: ``KEY``, ``IV`` or ``MAC``."""
+        """Derive ``size`` bytes with the PKCS#12 KDF for a purpose: ``KEY``, ``IV`` or ``MAC``."""
         block_size = self._block_size
         derived = b""
         current = self._input
@@ -61,6 +61,7 @@ class Derivation:
         return derived[:size]
 
     def _hash_repeatedly(self, data: bytes) -> bytes:
+        """Hash the data as many times as the KDF's iteration count."""
         function = getattr(hashlib, self._hash_name)
         digest: bytes = function(data, usedforsecurity=False).digest()
         for _round in range(1, self._iterations):

@@ -22,6 +22,7 @@ def parse(data: bytes) -> PrivateKeyInfo:
 
 
 def _convert_ec_key(data: bytes, fields: list[der.Element]) -> PrivateKeyInfo:
+    """Convert a SEC1 EC private key, given as DER and as its parsed fields, to PKCS#8 fields."""
     named = [field for field in fields[2:] if field.tag == 0xA0]
     if not named:
         raise FormatError("the EC private key does not name its curve")
