@@ -28,7 +28,7 @@ KU_RSA = "keyUsage = critical, keyEncipherment, dataEncipherment"
 def look(workshop, monkeypatch: pytest.MonkeyPatch):
     """Run the flow on the workshop, which stands for the whole host."""
     places = workshop.places()
-    monkeypatch.setattr(ssh.SshPaths.__init__, "__defaults__", (places.accounts, places.folder, ()))
+    monkeypatch.setattr(ssh.SshPaths.__init__, "__defaults__", (places.accounts, places.directory, ()))
 
     def run(*keys: object, search: dict | None = None, authorized_keys: tuple = ()):
         items = [key if isinstance(key, dict) else {"key": str(key)} for key in keys]
