@@ -57,7 +57,7 @@ class FileJob:
         record_outcome: Receives the file states of the source and the output, before the output is moved to its final
             path.
         is_own_output: Returns whether an earlier run wrote an output with this file state.
-        earlier: The record of that earlier output (``kept_plaintext``).
+        earlier: The record of that earlier output (``plaintext_guard``).
     """
 
     src: str

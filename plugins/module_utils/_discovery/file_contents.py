@@ -7,7 +7,7 @@
 Invariants:
 
 - The first bytes decide whether a file is examined at all (``is_candidate``); its name never does.
-- No result contains an unencrypted private key. ``FoundKey.sealed`` is an encrypted one, and is kept only if a
+- No result contains an unencrypted private key. ``FoundKey.encrypted_data`` is an encrypted one, and is kept only if a
   passphrase may be tried on it later. No file content appears in a message.
 - Any input produces a ``Contents``: data that resembles a key but cannot be parsed becomes a key with an error. The
   work is proportional to the size of the input, and no key is derived from a passphrase here.

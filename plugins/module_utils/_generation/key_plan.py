@@ -169,7 +169,7 @@ AppliedDecision = tuple[Decision, Optional[ExistingKey]]
 
 
 class KeyStorage(Protocol):
-    """The operations that differ between key files and tokens; ``Files`` and ``Tokens`` document them."""
+    """The operations that differ between key files and tokens; ``FileStorage`` and ``TokenStorage`` document them."""
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]: ...
 

@@ -108,7 +108,7 @@ class RecoveredKey:
         agents: The names of the agents whose shares were used, as the record has them.
         agent_ids: The IDs of these agents, in the same order.
         problems: A message for each approval or revision that did not count.
-        wrapped: A key from a token that is recovered into a token. ``RecoveryInputs.prove`` has verified it.
+        wrapped: A key from a token that is recovered into a token. ``RecoveryInputs.verify_in_token`` has verified it.
     """
 
     key: PrivateKey | None = field(repr=False)

@@ -7,7 +7,7 @@
 OpenSC destroys an object in two steps: first its file on the card, then its entry in the card's directory. A card that
 is pulled out in between keeps the entry. OpenSC never destroys such an entry, and reuses the file for the next new key.
 The entry then refers to that key, and destroying the entry would destroy the key. So an object with the label REMOVED
-is destroyed only after it has been shown to refer to its own key (``token_halves.require_safe_to_destroy``).
+is destroyed only after it has been shown to refer to its own key (``token_key_match.require_safe_to_destroy``).
 """
 
 from __future__ import annotations

@@ -35,8 +35,8 @@ list to usage.md.
 16. FrozenRefused: the key is frozen.
 17. PolicyRefused: the task's policy forbids archiving keys with this usage.
 
-``judge`` runs steps 1 to 14 on the host. The controller runs the rest, since it knows the policy and the vault
-(``check_against_vault``). The rules for steps 9 and 10 are in usages.py.
+``check_archivable`` runs steps 1 to 14 on the host. The controller runs the rest, since it knows the policy and the
+vault (``check_against_vault``). The rules for steps 9 and 10 are in usages.py.
 
 Each of steps 8 to 11 checks all of the key's certificates, named or found, before the next step begins. A named file
 may also contain a chain. Every rule is an allow-list: anything unknown is refused.

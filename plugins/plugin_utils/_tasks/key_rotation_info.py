@@ -225,7 +225,7 @@ def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[Inspect
         recorded_times = _find_archived_times(revisions[key_id], task.host, key["archived"])
         recorded_times += _read_registered_time(register_entries.get(paths.signing_key(key_id)))
         if recorded_times:
-            # check_looked has verified that each key with an ID has a modification time.
+            # check_inspection_rows has verified that each key with an ID has a modification time.
             modified = times.parse(cast(str, key["modified"]))
             generation_times[key_id] = max(min(recorded_times), modified)
 

@@ -12,7 +12,7 @@ One contract test suite checks these invariants for every backend:
 - The name of a destroyed object stays taken. It cannot be created again, so no other object can replace it.
 - ``list`` returns every name that was ever created; ``exists`` and ``read`` report only objects that still exist.
 - An entry that another program has stored under an invalid name is not an object. ``list`` skips it, so that it cannot
-  be used to stop a reader, and ``strangers`` reports it.
+  be used to stop a reader, and ``list_invalid_names`` reports it.
 
 The meaning of objects (records, the event log, ...) is implemented once, above this contract. Names are validated here
 for every backend, so that a caller can reach nothing but objects. An open vault belongs to the process that opened it.
