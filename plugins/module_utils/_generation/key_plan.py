@@ -133,7 +133,7 @@ class ExistingKey:
 
 
 @dataclass(frozen=True)
-class Decision:
+class PlannedAction:
     """The planned action for one key.
 
     Attributes:
@@ -165,7 +165,7 @@ class Decision:
 
 
 #: The decision that took effect, and the key that exists afterwards.
-AppliedDecision = tuple[Decision, Optional[ExistingKey]]
+AppliedDecision = tuple[PlannedAction, Optional[ExistingKey]]
 
 
 class KeyStorage(Protocol):
@@ -181,7 +181,7 @@ class KeyStorage(Protocol):
 
     def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
 
-    def check_decision(self, decision: Decision) -> None:
+    def check_decision(self, decision: PlannedAction) -> None:
         """Raise an error if a key's planned action cannot be applied safely."""
         ...
 
@@ -189,7 +189,7 @@ class KeyStorage(Protocol):
         """Return the key's signed statement that it is a signing key."""
         ...
 
-    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Apply the planned actions; return their results, and new signing keys' proofs of possession by key ID."""
         ...
 
@@ -276,7 +276,7 @@ def _read_token_spec(item: KeyItem, uri: TokenUri) -> TokenSpec:
     return token_options.read(item, uri)
 
 
-def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> Decision:
+def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> PlannedAction:
     """Choose the action that brings a key to its desired state, without changing anything.
 
     Args:
@@ -286,17 +286,17 @@ def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_
         KeyExists: The existing key differs, and ``regenerate`` does not allow replacing it.
     """
     if spec.state == "absent":
-        return Decision(spec, existing, "remove" if existing else "none")
+        return PlannedAction(spec, existing, "remove" if existing else "none")
     if existing is None:
         may_replace_lost = spec.lost == "replace" or spec.regenerate == "always"
         if is_expected and not may_replace_lost:
-            return Decision(spec, None, "lose")
-        return Decision(spec, None, "create")
+            return PlannedAction(spec, None, "lose")
+        return PlannedAction(spec, None, "create")
 
     key_differences = list_differences(spec, existing)
     protection_differences = storage.list_protection_differences(spec, existing)
     if _requires_replacement(spec.regenerate, key_differences, protection_differences):
-        return Decision(spec, existing, "replace")
+        return PlannedAction(spec, existing, "replace")
 
     differences = "; ".join(key_differences + protection_differences)
     if existing.usage == usage_attribute.CONFLICT and spec.regenerate == "fail":
@@ -317,7 +317,7 @@ def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_
     warnings += storage.list_access_warnings(spec, existing)
     warning = f"{spec.key}: {'; '.join(warnings)}" if warnings else None
     action = "adjust" if storage.needs_adjustment(spec, existing) else "keep"
-    return Decision(spec, existing, action, warning)
+    return PlannedAction(spec, existing, action, warning)
 
 
 def _requires_replacement(
@@ -343,7 +343,7 @@ def list_differences(spec: KeySpec, existing: ExistingKey) -> list[str]:
     return differences
 
 
-def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
+def add_removals(decisions: Sequence[PlannedAction], state_dir: str) -> list[PlannedAction]:
     """Return the planned actions; to each that destroys a key, add whether data may be encrypted to that key."""
     indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
     candidates = [_build_removal_candidate(decisions[index]) for index in indexes]
@@ -355,7 +355,7 @@ def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision
     return result
 
 
-def _build_removal_candidate(decision: Decision) -> key_removal.Candidate:
+def _build_removal_candidate(decision: PlannedAction) -> key_removal.Candidate:
     """Describe a key that is to be destroyed, with the certificates that show how it was used."""
     spec = decision.spec
     facts = decision.required_key.facts
@@ -380,6 +380,6 @@ def _build_removal_candidate(decision: Decision) -> key_removal.Candidate:
     )
 
 
-def relies_on_archive(decision: Decision) -> bool:
+def relies_on_archive(decision: PlannedAction) -> bool:
     """Return whether the planned action destroys a key that must stay recoverable from its archive."""
     return decision.removal is not None and decision.removal.needs_archive

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import Decision, ExistingKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import ExistingKey, PlannedAction
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     NEW_MODE,
@@ -60,13 +60,13 @@ class Outcome:
     after: dict[str, object]
 
 
-def report_applied(decision: Decision, current_key: ExistingKey | None) -> Outcome:
+def report_applied(decision: PlannedAction, current_key: ExistingKey | None) -> Outcome:
     """Return a key's entry in ``results`` and its diff, after its planned action. A removed key is shown as it was."""
     described_key = decision.existing if decision.action == "remove" else current_key
     return _build_outcome(decision, _describe_key(described_key))
 
 
-def report_predicted(decision: Decision) -> Outcome:
+def report_predicted(decision: PlannedAction) -> Outcome:
     """Predict a key's entry in ``results`` and its diff after its planned action. A new key has no key ID yet."""
     facts = _describe_key(decision.existing)
     if decision.action in ("create", "replace", "adjust"):
@@ -74,7 +74,7 @@ def report_predicted(decision: Decision) -> Outcome:
     return _build_outcome(decision, facts)
 
 
-def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
+def _predict_facts(decision: PlannedAction, before: KeyDescription) -> KeyDescription:
     """Predict a key's algorithm, usage and file or token attributes after its planned action."""
     spec = decision.spec
     is_new = decision.action != "adjust"
@@ -99,7 +99,7 @@ def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription
     return after
 
 
-def _predict_mode_and_owner(decision: Decision) -> _Protection:
+def _predict_mode_and_owner(decision: PlannedAction) -> _Protection:
     spec = decision.spec
     file = decision.existing.file if decision.existing else None
     if file is None:
@@ -118,7 +118,7 @@ def _predict_mode_and_owner(decision: Decision) -> _Protection:
     return {"mode": f"{mode:04o}", "owner": spec.owner or owner, "group": spec.group or group}
 
 
-def report_unchanged(decision: Decision) -> Row:
+def report_unchanged(decision: PlannedAction) -> Row:
     """Return the entry in ``results`` for a key whose planned action has not been applied."""
     action = "none" if decision.existing is None else "keep"
     return _build_result_row(decision, _describe_key(decision.existing), action)
@@ -136,7 +136,7 @@ def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult
     return FlowResult(bool(diff), rows, diff=diff, warnings=warnings)
 
 
-def _build_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
+def _build_outcome(decision: PlannedAction, facts: KeyDescription) -> Outcome:
     """Return a key's entry in ``results`` and its diff; ``facts`` describes the key after its planned action."""
     before = {}
     if decision.existing is not None:
@@ -147,7 +147,7 @@ def _build_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
     return Outcome(_build_result_row(decision, facts, decision.action), before, after)
 
 
-def _build_result_row(decision: Decision, facts: KeyDescription, action: str) -> Row:
+def _build_result_row(decision: PlannedAction, facts: KeyDescription, action: str) -> Row:
     """Return a key's entry in the module's ``results``."""
     changed = action not in ("keep", "none", "lose")
     state = decision.spec.state

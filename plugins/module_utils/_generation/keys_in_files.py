@@ -29,9 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
-    Decision,
     ExistingKey,
     KeySpec,
+    PlannedAction,
     list_differences,
     relies_on_archive,
 )
@@ -125,7 +125,7 @@ class FileStorage:
             "to restrict it"
         ]
 
-    def check_decision(self, decision: Decision) -> None:
+    def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action on a key file that cannot be applied, or that would lose a key.
 
         Raises:
@@ -159,7 +159,7 @@ class FileStorage:
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Generate, replace and remove key files, and set their modes and owners, as planned.
 
         Returns:
@@ -206,9 +206,9 @@ class FileStorage:
         existing = self._read_existing_key(spec)
         if existing is None or list_differences(spec, existing) or self.list_protection_differences(spec, existing):
             raise KeyExists(f"{spec.key}: another process has put another key there meanwhile; run again")
-        return Decision(spec, existing, "keep"), existing
+        return PlannedAction(spec, existing, "keep"), existing
 
-    def _find_remaining_key(self, decision: Decision) -> ExistingKey | None:
+    def _find_remaining_key(self, decision: PlannedAction) -> ExistingKey | None:
         """Return the key that exists after an action that generates none."""
         if decision.action == "adjust":
             return self._read_existing_key(decision.spec)
@@ -221,7 +221,7 @@ class FileStorage:
 class _GeneratedKey:
     """A generated key, and the file to write it to."""
 
-    decision: Decision
+    decision: PlannedAction
     key: PrivateKey
     file: safe_files.NewFile
 
@@ -268,12 +268,12 @@ def _is_new_keystore(spec: KeySpec) -> bool:
     return spec.is_bundle and reference.is_pkcs12(spec.path)
 
 
-def _must_hold_only_key(decision: Decision) -> bool:
+def _must_hold_only_key(decision: PlannedAction) -> bool:
     """Return whether the action destroys the whole file, although the options name only the key in it."""
     return decision.action == "replace" or (decision.action == "remove" and not decision.spec.is_bundle)
 
 
-def _check_file_change(decision: Decision) -> None:
+def _check_file_change(decision: PlannedAction) -> None:
     """Raise an error if the key file cannot be changed, or if more than the key would be lost."""
     spec = decision.spec
     if decision.action in ("adjust", "replace", "remove") and os.path.islink(spec.path):
@@ -288,7 +288,7 @@ def _check_file_change(decision: Decision) -> None:
         key_file.check_only_key(decision.required_key.required_file.content)
 
 
-def _check_keystore(decision: Decision) -> None:
+def _check_keystore(decision: PlannedAction) -> None:
     """Refuse a planned action that would replace a PKCS#12 keystore, or keep an encryption key in one.
 
     Encryption keys are archived, but a recovery writes PEM, and nothing detects a lost keystore. Removal is refused
@@ -319,7 +319,7 @@ def _serialize_key_file(key: PrivateKey, spec: KeySpec) -> bytes:
     return keystores.write(keystores.Keystore(key, alias), [], spec.passphrase)
 
 
-def _require_matching_private_key(decision: Decision) -> None:
+def _require_matching_private_key(decision: PlannedAction) -> None:
     """Raise HalvesDiffer if a private key to destroy does not match the public key that identifies its archive."""
     if not relies_on_archive(decision):
         return
@@ -333,7 +333,7 @@ def _require_matching_private_key(decision: Decision) -> None:
         ) from error
 
 
-def _generate_keys(decisions: Sequence[Decision]) -> list[_GeneratedKey]:
+def _generate_keys(decisions: Sequence[PlannedAction]) -> list[_GeneratedKey]:
     """Generate and serialize a key for each planned action, without writing any file."""
     specs = [decision.spec for decision in decisions]
     keys = generate([(spec.new_algorithm, spec.usage) for spec in specs])
@@ -355,7 +355,7 @@ def _read_back(new: _GeneratedKey) -> AppliedDecision:
     return new.decision, ExistingKey(file, new.key.facts, spec.passphrase is not None, spec.usage, None)
 
 
-def _build_new_key_file(decision: Decision, content: bytes) -> safe_files.NewFile:
+def _build_new_key_file(decision: PlannedAction, content: bytes) -> safe_files.NewFile:
     spec = decision.spec
     old = decision.existing.required_file if decision.existing else None
     protection = choose_next_protection(old, spec.mode, spec.owner, spec.group)

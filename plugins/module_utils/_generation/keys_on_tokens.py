@@ -38,9 +38,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
-    Decision,
     ExistingKey,
     KeySpec,
+    PlannedAction,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
@@ -214,7 +214,7 @@ class TokenStorage:
         """Return no warnings, since a key on a token has no file mode."""
         return []
 
-    def check_decision(self, decision: Decision) -> None:
+    def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action for a key that the token cannot apply safely.
 
         Raises:
@@ -240,7 +240,7 @@ class TokenStorage:
             if token.can_copy_objects and spec.usage not in NONSIGNING:
                 self._check_probe_findings(token, spec)
 
-    def _warn_if_csr_missing(self, decision: Decision) -> None:
+    def _warn_if_csr_missing(self, decision: PlannedAction) -> None:
         if self._stored_csrs.read(decision.required_key.facts.key_id) is None:
             self.warnings.append(
                 f"{decision.spec.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
@@ -271,7 +271,7 @@ class TokenStorage:
             private_key = card.as_private_key(existing.token_pair.private, self._get_open_token(spec).pin)
             return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Generate, replace and remove keys on tokens as planned.
 
         Returns:
@@ -281,7 +281,7 @@ class TokenStorage:
             TokenError: A token refuses, or is full; every key is complete or absent.
             KeyExists: Another host has generated a key with the same label meanwhile.
         """
-        generated: dict[Decision, ExistingKey] = {}
+        generated: dict[PlannedAction, ExistingKey] = {}
         with contextlib.ExitStack() as cleanup:
             drafts = []
             for decision in decisions:
@@ -318,7 +318,7 @@ class TokenStorage:
             raise AssertionError("nothing is carried out on a missing token")
         return token
 
-    def _generate_draft(self, decision: Decision, cleanup: contextlib.ExitStack) -> Draft:
+    def _generate_draft(self, decision: PlannedAction, cleanup: contextlib.ExitStack) -> Draft:
         """Generate a provisional key pair, which ``cleanup`` destroys unless it has been made permanent."""
         spec = decision.spec
         options = spec.token_spec
@@ -353,7 +353,7 @@ class TokenStorage:
             self._wrappers[token.facts] = Wrapper(token.session, token.facts.label)
         return self._wrappers[token.facts]
 
-    def _store_csrs(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
+    def _store_csrs(self, drafts: Sequence[tuple[PlannedAction, Draft]]) -> None:
         """Sign and store the CSRs of new encryption keys, before the keys become permanent and can no longer sign."""
         csrs = {}
         for decision, draft in drafts:
@@ -363,7 +363,7 @@ class TokenStorage:
                     csrs[draft.key_id] = self._stored_csrs.sign(csr_options, draft)
         self._stored_csrs.store(csrs)
 
-    def _install_draft(self, decision: Decision, draft: Draft) -> ExistingKey:
+    def _install_draft(self, decision: PlannedAction, draft: Draft) -> ExistingKey:
         """Make a provisional key pair permanent, and then destroy the key that it replaces."""
         old = decision.existing
         with key_in_errors(decision.spec.key):
@@ -378,7 +378,7 @@ class TokenStorage:
                 safe_files.remove(self._get_marker_path(old.facts.key_id))
             return self._describe_key_pair(decision.spec, pair)
 
-    def _destroy_existing_key(self, decision: Decision) -> None:
+    def _destroy_existing_key(self, decision: PlannedAction) -> None:
         """Destroy the existing key, and remove its stored CSR."""
         with key_in_errors(decision.spec.key):
             permit = decision.required_permit
@@ -386,7 +386,7 @@ class TokenStorage:
             key_removal.destroy_on_token(permit, old.facts, old.token_pair)
         self._stored_csrs.remove(old.facts.key_id)
 
-    def _check_labels(self, generated: dict[Decision, ExistingKey]) -> None:
+    def _check_labels(self, generated: dict[PlannedAction, ExistingKey]) -> None:
         """Destroy every new key whose label another host has used meanwhile, and raise KeyExists."""
         conflicts = []
         for token in self._tokens.all:

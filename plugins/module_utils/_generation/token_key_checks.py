@@ -18,9 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
-    Decision,
     ExistingKey,
     KeySpec,
+    PlannedAction,
     relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
@@ -67,7 +67,7 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
     return faults
 
 
-def require_matching_private_key(decision: Decision) -> None:
+def require_matching_private_key(decision: PlannedAction) -> None:
     """Raise an error unless a private key to destroy matches the public key that identifies its archive."""
     if not relies_on_archive(decision):
         return

@@ -63,3 +63,14 @@ class ExistingKeyItem(TypedDict):
 
     key: str
     passphrase: str | None
+
+
+class LogHead(TypedDict):
+    """The number and digest of the last event in the event log."""
+
+    number: int
+    digest: str
+
+
+#: The class and message of an error or refusal that affects one key.
+ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, PolicyOptions
 
 
 class AcceptedItem(TypedDict):
@@ -22,13 +22,6 @@ class AcceptedItem(TypedDict):
     fingerprint: str | None
     reason: str
     expires: str
-
-
-class LogHead(TypedDict):
-    """A head of the event log, such as an item of ``expected_heads``."""
-
-    number: int
-    digest: str
 
 
 class Options(PolicyOptions):

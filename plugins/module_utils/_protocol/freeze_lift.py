@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, LogHead
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 

@@ -10,6 +10,7 @@ from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
     ExistingKeyItem,
     PolicyOptions,
     RecoveryGroupOptions,
@@ -41,10 +42,6 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     on_refusal: str
 
 
-#: The class and message of an error that affects one key.
-Refusal = TypedDict("Refusal", {"class": str, "message": str})
-
-
 class Row(TypedDict):
     """An item of the module's ``results``."""
 
@@ -54,7 +51,7 @@ class Row(TypedDict):
     algorithm: str | None
     state: str
     changed: bool
-    refusal: Refusal | None
+    refusal: ErrorRow | None
     alarm: bool
     record: int | None
     sealed_key: str | None
@@ -77,7 +74,7 @@ class FactsRow(UnmarkedRefusal):
 
     key: str
     usage: str | None
-    refusal: Refusal | None
+    refusal: ErrorRow | None
     key_id: str | None
     algorithm: str | None
     container: str | None

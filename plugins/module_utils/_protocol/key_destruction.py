@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.lifecycle_log_info import HeadOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 
 
 class ExpectedHeadOptions(TypedDict):
     """The events that the vault's log must contain."""
 
-    expected_heads: list[HeadOption]
+    expected_heads: list[LogHead]
 
 
 class Options(ExpectedHeadOptions):

@@ -10,6 +10,7 @@ from typing import TypedDict, Union, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
     PolicyOptions,
     RecoveryGroupOptions,
     StateDirOptions,
@@ -71,7 +72,7 @@ class _FileFacts(TypedDict):
 
     line: int
     file: str
-    error: key_archive.Refusal | None
+    error: ErrorRow | None
 
 
 @final  # lets mypy distinguish the rows by ``"key_id" in row``

@@ -8,8 +8,13 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest, LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    ExistingKeyItem,
+    LogHead,
+    StateDirOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -58,10 +63,6 @@ class RecoverReply(TypedDict):
     unclosed: list[str]
 
 
-#: Why a key was not recovered.
-Refusal = TypedDict("Refusal", {"class": str, "message": str})
-
-
 class Row(TypedDict):
     """The result for one key. ``group`` and the members after it are empty unless this run recovered the key."""
 
@@ -69,7 +70,7 @@ class Row(TypedDict):
     key_id: str
     certificates: list[str]
     changed: bool
-    refusal: Refusal | None
+    refusal: ErrorRow | None
     group: str | None
     agents: list[str]
     agent_ids: list[str]

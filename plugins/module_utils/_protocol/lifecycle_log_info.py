@@ -8,18 +8,13 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-
-class HeadOption(TypedDict):
-    """An item of ``expected_heads``."""
-
-    number: int
-    digest: str
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 
 
 class Options(TypedDict):
     """The options of lifecycle_log_info."""
 
-    expected_heads: list[HeadOption]
+    expected_heads: list[LogHead]
     signing_certificates: list[str]
     known_problems: list[str]
     since: int

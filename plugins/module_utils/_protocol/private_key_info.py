@@ -8,7 +8,11 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    ExistingKeyItem,
+    StateDirOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
     CertificateDescription,
     RequestDescription,
@@ -63,10 +67,6 @@ class Options(StateDirOptions):
     tokens: list[TokenItem]
     authorized_keys: list[str]
     spool: bool
-
-
-#: An error or a refusal.
-ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
 
 
 class TokenRow(TypedDict):

@@ -28,7 +28,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
     key_id_of_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, LogHead
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -161,7 +161,7 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
     return {**row, **_describe_remaining_refusal(key)}
 
 
-def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
+def describe_error(error: KeyopsError | None) -> ErrorRow | None:
     """Return the class and message of an error, or None if there is no error."""
     if error is None:
         return None

@@ -59,13 +59,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
-    CLOSE,
-    LAYER_KEY,
-    KeysRequest,
-    LogHead,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
 
 if TYPE_CHECKING:

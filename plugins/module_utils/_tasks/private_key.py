@@ -28,10 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
-    Decision,
     ExistingKey,
     KeySpec,
     KeyStorage,
+    PlannedAction,
     add_removals,
     decide,
     read_key_specs,
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 
-_Item = TypeVar("_Item", KeySpec, Decision)
+_Item = TypeVar("_Item", KeySpec, PlannedAction)
 _Result = TypeVar("_Result")
 
 
@@ -130,7 +130,7 @@ def _provision(
     return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
 
 
-def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
+def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
     """Return the base64 certificates of the kept keys. The vault needs them once the host is no longer trusted."""
     certificates = []
     for decision in decisions:
@@ -146,7 +146,9 @@ def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
     return certificates
 
 
-def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> protocol.ProvisionReply | None:
+def _ask_for_locations(
+    decisions: Sequence[PlannedAction], receipts: Sequence[Receipt]
+) -> protocol.ProvisionReply | None:
     """Return a question for the controller about where archived keys were stored, or None if there is no need.
 
     Version 1 archive receipts name no location, so any may be for a lost key that is about to be generated again.
@@ -160,7 +162,7 @@ def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt
     return {"unlocated": unlocated} if unlocated else None
 
 
-def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt], state_dir: str) -> None:
+def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Receipt], state_dir: str) -> None:
     """Clear the location in the host's archive receipts of keys removed or replaced on purpose: they are not lost.
 
     Removing a copy at another location changes no receipt.
@@ -223,12 +225,14 @@ class _KeyStorages:
         return [results[index] for index in range(len(items))]
 
 
-def _get_key_spec(item: KeySpec | Decision) -> KeySpec:
+def _get_key_spec(item: KeySpec | PlannedAction) -> KeySpec:
     """Return a key's validated options, given either these or its planned action."""
-    return item.spec if isinstance(item, Decision) else item
+    return item.spec if isinstance(item, PlannedAction) else item
 
 
-def _apply_decisions(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
+def _apply_decisions(
+    storage: KeyStorage, decisions: list[PlannedAction], proofs: dict[str, str]
+) -> list[AppliedDecision]:
     """Carry out the planned actions on keys, and add new signing keys' proofs of possession to ``proofs``."""
     applied, new_proofs = storage.apply_decisions(decisions)
     proofs.update(new_proofs)
@@ -246,7 +250,7 @@ def _build_signing_proofs(specs: Sequence[KeySpec], storages: _KeyStorages, key_
     return proofs
 
 
-def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> protocol.ProvisionReply | None:
+def _ask_for_confirmation(decisions: Sequence[PlannedAction], step: str | None) -> protocol.ProvisionReply | None:
     """Return a request that the controller confirm that the keys to destroy are archived, or None if needless."""
     if step == protocol.CONFIRMED.name:
         return None
@@ -272,7 +276,7 @@ def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemov
     )
 
 
-def _add_permit(decision: Decision, confirmed: Mapping[str, str]) -> Decision:
+def _add_permit(decision: PlannedAction, confirmed: Mapping[str, str]) -> PlannedAction:
     """Authorize a planned action that destroys a key, or raise NotArchivedRefused if its archive is unconfirmed.
 
     Other actions are returned unchanged. ``confirmed`` maps key IDs to the archives that the controller has verified.

@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     directory_certificates,
     eligibility,
@@ -379,7 +380,7 @@ def _evaluate_eligibility(key: _InspectedKey, evidence: Evidence | None) -> prot
     return {"archivable": True, "refusal": None}
 
 
-def _build_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
+def _build_error_row(error: KeyopsError | None) -> ErrorRow | None:
     """Return an error's class name and message for the module's result, or None if there is no error."""
     if not error:
         return None

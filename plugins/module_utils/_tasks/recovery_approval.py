@@ -37,11 +37,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
-    KeyLocation,
-    LogHead,
-    RelayedKey,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, RelayedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests

@@ -38,7 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, Refusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
@@ -86,7 +87,7 @@ class ArchiveSpec:
 
     key_owner: str
     groups: tuple[RecoveryGroup, ...]
-    find_policy_refusal: Callable[[str | None], Refusal | None] | None = None
+    find_policy_refusal: Callable[[str | None], ErrorRow | None] | None = None
     host: str = ""
     declined_handovers: Mapping[str, str] = field(default_factory=dict)
 
@@ -111,7 +112,7 @@ class ArchiveDecision:
     index: int
     row: FactsRow = field(repr=False)
     state: str
-    refusal: Refusal | None = None
+    refusal: ErrorRow | None = None
     is_alarm: bool = False
     revision: Record | None = field(default=None, repr=False)
     certificates: tuple[bytes, ...] = field(default=(), repr=False)
@@ -212,7 +213,7 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
 
     if declined_agent_ids:
         message = f"it is not archived again, because {spec.declined_handovers[declined_agent_ids[0]]}"
-        refusal: Refusal = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
+        refusal: ErrorRow = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
         return ArchiveDecision(
@@ -277,7 +278,7 @@ def list_invalid_records(decisions: Iterable[ArchiveDecision], vault_facts: Keys
     return problems
 
 
-def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None:
+def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | None:
     """Return the error class and message if the vault's contents forbid archiving a key, or else None.
 
     They do if its archive was destroyed, it is registered as a signing key, or its recovery is blocked (frozen).
@@ -317,7 +318,7 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
     return decision
 
 
-def _build_not_wrappable_refusal(reason: str, has_archive: bool) -> Refusal:
+def _build_not_wrappable_refusal(reason: str, has_archive: bool) -> ErrorRow:
     """Return the error for a key that was archived before and must be again, but that its token no longer wraps.
 
     Args:

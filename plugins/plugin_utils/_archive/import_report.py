@@ -23,8 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Refusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNING_REFUSALS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
@@ -63,7 +62,7 @@ class _KeyMembers(TypedDict, total=False):
     subject: str | None
     not_after: str | None
     may_decrypt: bool
-    refusal: Refusal | None
+    refusal: ErrorRow | None
     alarm: bool
     changed: bool
 
@@ -73,7 +72,7 @@ class ReportRow(_KeyMembers):
 
     file: str
     line: int | None
-    error: Refusal | None
+    error: ErrorRow | None
 
 
 class _Cells(ReportRow):

@@ -19,8 +19,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Refusal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
@@ -310,14 +309,14 @@ def check_recovery_groups(
     return refuse_violations(("recovery_groups", violation) for violation in violations)
 
 
-def build_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
+def build_archive_check(option: object) -> Callable[[str | None], ErrorRow | None]:
     """Build a function that takes a key usage, and returns an error if the policy forbids archiving it, or else None.
 
     ``option`` is the value of the option ``policy``.
     """
     policy = policy_loading.load_policy(option)
 
-    def find_refusal(usage: str | None) -> Refusal | None:
+    def find_refusal(usage: str | None) -> ErrorRow | None:
         """Return the error class and message if an enforced policy rule forbids archiving keys of this usage."""
         if not usage:
             return None

@@ -24,11 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
-    HistoryEntry,
-    LogHead,
-    Outcome,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import HistoryEntry, Outcome
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
 

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -86,7 +86,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params.copy()
     params["expected_heads"] = list(params["expected_heads"])
     for head in expected_heads:
-        params["expected_heads"].append(protocol.LogHead(number=head.number, digest=head.digest))
+        params["expected_heads"].append(LogHead(number=head.number, digest=head.digest))
 
     result = perform_audit(replace(task, params=params))
     result = _mark_limited(task, result)

@@ -41,7 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    RecoveryGroupOptions,
+    TaskResult,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
@@ -324,7 +328,7 @@ def _is_expected_at_location(decision: ArchiveDecision) -> bool:
 
 def _build_policy_check(
     task: ControllerTask[protocol.Options],
-) -> Callable[[str | None], protocol.Refusal | None] | None:
+) -> Callable[[str | None], ErrorRow | None] | None:
     """Return a function that gives the policy's refusal to archive a key usage, or None if the task has no policy."""
     if task.policy is None:
         return None

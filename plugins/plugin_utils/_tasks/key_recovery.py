@@ -26,10 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
     CLOSE,
     LAYER_KEY,
     LayerKeyRequest,
-    LogHead,
     RelayedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (

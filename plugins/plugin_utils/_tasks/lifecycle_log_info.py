@@ -11,7 +11,7 @@ from dataclasses import asdict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lifecycle_log_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
@@ -56,7 +56,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return result
 
 
-def _parse_expected_heads(options: list[protocol.HeadOption]) -> list[Head]:
+def _parse_expected_heads(options: list[LogHead]) -> list[Head]:
     """Parse the option ``expected_heads``: the numbers and digests of events that the log must contain."""
     try:
         return [Head(item["number"], check_digest(item["digest"])) for item in options]
