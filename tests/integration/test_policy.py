@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import os
+import pwd
 import sys
 from pathlib import Path
 
@@ -18,7 +20,7 @@ POLICY = {
     "extends": "cabf-smime",
     "name": "example.com",
     "description": SENTINEL,
-    "all_usages": {"owners": ["root"]},
+    "all_usages": {"owners": [pwd.getpwuid(os.geteuid()).pw_name]},
     "usages": {"key_agreement": {"archive": "required", "minimum_agents": 3, "algorithms": ["ec-p384"]}},
 }
 
