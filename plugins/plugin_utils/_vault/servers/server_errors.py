@@ -18,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
     import requests
 
+#: How the versions of Python and OpenSSL report a server that closes the connection during the TLS handshake.
+_CONNECTION_CLOSED = ("EOF occurred", "UNEXPECTED_EOF", "has been closed (EOF)")
+
 
 @contextmanager
 def translate_errors(options: ServerOptions) -> Iterator[None]:
@@ -28,7 +31,7 @@ def translate_errors(options: ServerOptions) -> Iterator[None]:
     try:
         yield
     except requests.exceptions.SSLError as error:
-        if "EOF occurred" in str(error) or "UNEXPECTED_EOF" in str(error):
+        if any(text in str(error) for text in _CONNECTION_CLOSED):
             raise requests.ConnectionError("the connection was closed") from error
         remedy = (
             "check vault.ca_cert, the host name in the server's certificate, and vault.client_cert if the server "
