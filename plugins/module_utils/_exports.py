@@ -122,7 +122,9 @@ def _parse_history(path: str, content: bytes) -> dict[str, Any]:
 
 
 def write(state_dir: str, dest: str, versions: tuple[ExportVersion, ...]) -> None:
-    """Store the records of key exports to ``dest``: the two newest, and older ones not yet in the vault's event log.
+    """Store this host's history of key exports to ``dest``.
+
+    Only the two newest entries are kept, and older ones that are not yet in the central event log.
 
     Raises:
         FileError: The state directory cannot be used.
@@ -153,5 +155,6 @@ def _list_unlogged_versions(versions: tuple[ExportVersion, ...]) -> list[ExportV
 
 
 def _build_history_path(state_dir: str, dest: str) -> str:
+    """Return the path of the file with the history of key exports to ``dest``."""
     digest = hashlib.sha256(dest.encode("utf-8")).hexdigest()
     return os.path.join(state_dir, "exports", f"{digest}.json")

@@ -71,7 +71,7 @@ class FileJob:
 
 
 def recover(job: FileJob, tally: Tally, progress: Callable[[int], object]) -> bool:
-    """Decrypt a mailbox or large file as a stream, and return whether its output file changed or would change.
+    """Decrypt a mailbox or large file as a stream; return whether its output changed, or would in check mode.
 
     Args:
         tally: Counts the mails or files that are decrypted, copied unchanged or failed.
@@ -175,7 +175,10 @@ def _open_temporary_file(job: FileJob) -> IO[bytes]:
 
 
 def _recover_large(job: FileJob, descriptor: int, size: int, output: HashingOutput, tally: Tally) -> None:
-    """Decrypt a large CMS file as a stream. Copy any other large file, and report it if it may be encrypted."""
+    """Decrypt a large CMS file into ``output`` as a stream, or copy any other large file unchanged.
+
+    ``tally`` counts the result. A copied file counts as failed if it may be encrypted.
+    """
     # Imported lazily, because mailboxes need none of these.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import large_messages

@@ -110,6 +110,7 @@ class HashingOutput:
     """An output that keeps only the size and SHA-256 digest of its content, for check mode and for comparisons."""
 
     def __init__(self) -> None:
+        """Create an empty writer that keeps only the size and SHA-256 digest of what is written to it."""
         self.size = 0
         self._digest = hashlib.sha256()
 

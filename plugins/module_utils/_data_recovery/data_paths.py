@@ -69,7 +69,7 @@ def read_task_paths(params: Options) -> TaskPaths:
 
 
 def normalize_path(path: str, option: str) -> str:
-    """Return the normalized form of a path option.
+    """Validate the path in the module option ``option``, and return it without ``.`` parts and redundant slashes.
 
     Raises:
         OptionError: The path is not absolute, or contains ``..``, a null character or a line break.
@@ -80,7 +80,7 @@ def normalize_path(path: str, option: str) -> str:
 
 
 def _normalize_optional_path(path: str | None, option: str) -> str | None:
-    """Return the normalized form of a path option, or None if the option is not set."""
+    """Validate an option's absolute path, and return it without ``.`` parts and redundant slashes; None if unset."""
     if path is None:
         return None
     return normalize_path(path, option)

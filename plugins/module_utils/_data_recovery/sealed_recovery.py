@@ -103,11 +103,10 @@ class _DecryptionKeys:
 
 
 def run(task: HostTask[protocol.Options], task_paths: TaskPaths) -> AnyFlowResult:
-    """Run the step of the module data_recovery that the controller requests, for a task that signs its output.
+    """Decrypt data into a directory and sign a summary of its files, or run another step that the controller names.
 
-    The default step decrypts the data into a directory, and signs a summary of its files. Two more steps serve a
-    recovery request (this host's request for archived keys): one returns the request's ML-KEM key to the controller,
-    and one deletes the request and all expired ones from this host.
+    The two other steps concern this host's request to recover archived keys. One returns that request's ML-KEM private
+    key, encrypted, to the controller. The other deletes the request and all expired ones from this host.
     """
     state_dir = task_paths.state_dir
     request_id = ""
@@ -199,14 +198,14 @@ def _load_keys(
 
 
 def _remove_state_records(task_paths: TaskPaths) -> None:
-    """Remove what the state directory stores about this task's inputs and reports so that later runs can resume."""
+    """Delete the progress records about this task's inputs and reports, which let an interrupted decryption resume."""
     earlier_outcomes.remove(task_paths.state_dir, task_paths.sources)
     for path in _list_report_paths(task_paths):
         Report(task_paths.state_dir, path).remove_record()
 
 
 def _list_report_paths(task_paths: TaskPaths) -> list[str]:
-    """Return the paths of the JSON report and of the overview, as far as the task requests them."""
+    """Return the paths of the JSON report and the text report about the decrypted data, omitting any not requested."""
     return [path for path in (task_paths.report, task_paths.overview) if path]
 
 
@@ -259,11 +258,12 @@ def _require_requester_key(certificate: bytes, seal: _SealSettings) -> None:
 def _verify_sealed_directory(
     seal: _SealSettings, request_id: str, sources: Sequence[Source], is_pending: bool
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
-    """Verify a directory that an earlier run decrypted and signed, and build the task's result from its summary.
+    """Verify a directory of decrypted files against an earlier run's signed summary, and return the task's result.
 
     Args:
         seal: The directory, and the certificate of this task's signer.
-        is_pending: Whether this host still holds the recovery request, so that the controller must close it.
+        request_id: The ID of this host's request to recover archived keys; empty if the task supplies the keys.
+        is_pending: Whether this host still stores that request, so that the controller must have it deleted.
 
     Raises:
         StateError: The summary is invalid or is for another recovery request or other sources, or a file has changed.

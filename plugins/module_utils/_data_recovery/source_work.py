@@ -93,7 +93,8 @@ class DecryptionRun:
     def _is_still_valid(self, outcome: SourceOutcome) -> bool:
         """Return whether an earlier run's result of decrypting one input can be reused.
 
-        That requires the same ``unwrap_signatures``, an unchanged input and output, and its stored report lines.
+        The input, the output and the option ``unwrap_signatures`` (extract the content of signed data) must be
+        unchanged, and the input's lines for the JSON report must still be stored.
         """
         return (
             outcome.facts.get("unwrapped", False) == self._unwrap_signatures
@@ -184,7 +185,7 @@ class DecryptionRun:
         return FlowResult(changed, rows, warnings=warnings)
 
     def list_outputs(self) -> list[SourceOutputs]:
-        """Return the files written for each input, so that the caller can detect foreign files among the outputs."""
+        """Return the decrypted files written for each input, so that the caller can detect files of other origin."""
         outputs = []
         for number in range(len(self._sources)):
             outcome = self._outcomes[number]
@@ -208,7 +209,8 @@ class DecryptionRun:
     def _has_tried_all_keys(self, number: int) -> bool:
         """Return whether decrypting the input ``sources[number]`` again would be pointless.
 
-        It is if an earlier run succeeded, or failed with all current keys and no missing program was installed since.
+        That is so if an earlier run succeeded. It is also so if that run failed with all of the present keys, and no
+        external program that it lacked has been installed since.
         """
         outcome = self._outcomes.get(number)
         if outcome is None:
@@ -376,7 +378,9 @@ class DecryptionRun:
         tally: Tally,
         lines: tuple[str, ...] = (),
     ) -> SourceOutcome:
-        """Build the result to store for the input ``sources[number]``, and remember if a problem on this host hit it.
+        """Build the result of decrypting the input ``sources[number]``, to be stored for later runs.
+
+        Failures with a local cause, such as a full disk, are also remembered, so that the task can fail later.
 
         Args:
             source_state, output_state: The file metadata of input and output, by which a later run detects changes.
@@ -409,7 +413,10 @@ class DecryptionRun:
             yield from earlier_outcomes.read_lines(self._state_dir, self._outcomes[number])
 
     def _write_overview(self, rows: list[Row]) -> bool:
-        """Write the text report of these results if requested and outdated; return whether it changed or would."""
+        """Write the text report of the decryption results ``rows``, if the task requests it and it is outdated.
+
+        Return whether the file changed, or would change in check mode.
+        """
         if not self._overview.is_requested:
             return False
 

@@ -76,6 +76,7 @@ def identify_scheme(algorithm: bytes) -> Scheme:
 
 
 def _parse_encryption_scheme(fields: list[der.Element]) -> Scheme:
+    """Return the name and iteration count of the password-based encryption in an AlgorithmIdentifier's fields."""
     oid = der.read_oid(fields[0])
     if oid == PBES2:
         derivation, cipher = (part.children() for part in fields[1].children())

@@ -24,7 +24,7 @@ _MIN_LENGTH = 8
 
 
 def check(password: str) -> None:
-    """Raise OptionError if a password is too short, or has characters that tools interpret differently."""
+    """Raise OptionError if a password is too short, is not printable ASCII, or starts or ends with a space."""
     is_printable_ascii = all(" " <= character <= "~" for character in password)
     if not is_printable_ascii or password != password.strip():
         raise OptionError(

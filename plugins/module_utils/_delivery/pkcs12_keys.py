@@ -53,9 +53,9 @@ class Bundle:
     is_key_type_lost: bool = False
 
     def require_type(self) -> None:
-        """Raise KeyUnreadable if decrypting the PKCS#12 file may have hidden that its key is only for signing.
+        """Raise KeyUnreadable if it is unknown whether the key in this PKCS#12 file is only for signing.
 
-        The restriction would be the key type RSASSA-PSS, or Windows' key usage attribute.
+        Decrypting RC2 or RC4 with cryptography drops the key type RSASSA-PSS and Windows' key usage attribute.
         """
         if self.is_key_type_lost:
             raise KeyUnreadable(
@@ -64,10 +64,10 @@ class Bundle:
             )
 
     def key(self, name: str, path: str) -> PrivateKey:
-        """Return the private key with this friendly name or key ID prefix.
+        """Return the PKCS#12 file's private key with this friendly name or key ID prefix.
 
         Args:
-            name: The text after ``#`` in the key reference; may be empty if there is one key.
+            name: The name or prefix; may be empty if there is one key.
             path: The file's path, for the error message.
 
         Raises:
@@ -89,6 +89,7 @@ class Bundle:
         )
 
     def _find_keys_by_name_or_id(self, name: str) -> list[PrivateKey]:
+        """Return the keys with this friendly name or key ID prefix, or all keys if ``name`` is empty."""
         return [key for key_id, (friendly_name, key) in self.keys.items() if _matches_key(name, key_id, friendly_name)]
 
     def _choose_selector(self, key_id: str) -> str:

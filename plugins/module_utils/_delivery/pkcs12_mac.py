@@ -64,6 +64,7 @@ def compute(content: bytes, password: str, mac: Mac) -> bytes:
 
 
 def _compute_pbmac1(content: bytes, password: str, mac: Mac, salt: bytes) -> bytes:
+    """Return the DER MacData with a PBMAC1 of the content; ``mac`` has the hash and iteration count."""
     hmac_algorithm = _encode_sequence(der.oid(_get_oid(_HMACS, mac.hash)), _NULL)
     size = _get_digest_size(mac.hash)
     key = hashlib.pbkdf2_hmac(mac.hash, password.encode("utf-8"), salt, mac.iterations, size)
@@ -124,7 +125,7 @@ def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[M
 
 
 def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
-    """Return the parameters of a PBMAC1, and its key."""
+    """Parse a PBMAC1 AlgorithmIdentifier; return its parameters, and a list with the key derived from the password."""
     parts = [part.expect(der.SEQUENCE).children() for part in algorithm[1].expect(der.SEQUENCE).children()]
     if len(parts) != 2:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
@@ -149,11 +150,13 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
 
 
 def _check_iteration_count(iterations: int) -> None:
+    """Raise FormatError unless the MAC's iteration count is between 1 and a million."""
     if not 1 <= iterations <= MAX_ITERATIONS:
         raise FormatError("the PKCS#12 file's MAC asks for an unreasonable number of iterations")
 
 
 def _encode_mac_data(algorithm: bytes, value: bytes, salt: bytes, iterations: int) -> bytes:
+    """Return the DER MacData of a PKCS#12 file with the MAC ``value``."""
     digest_info = _encode_sequence(algorithm, der.write(der.OCTET_STRING, value))
     fields = [digest_info, der.write(der.OCTET_STRING, salt)]
     if iterations != 1:  # DER omits the default
@@ -162,6 +165,7 @@ def _encode_mac_data(algorithm: bytes, value: bytes, salt: bytes, iterations: in
 
 
 def _get_oid(names: dict[str, str], hash_name: str) -> str:
+    """Return the OID that ``names`` maps to this hash name."""
     return next(oid for oid, name in names.items() if name == hash_name)
 
 

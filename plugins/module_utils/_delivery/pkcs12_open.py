@@ -136,6 +136,7 @@ def _translate_format_errors() -> Iterator[None]:
 
 
 def _verify_and_decrypt(data: bytes, password: str) -> DecryptedFile:
+    """Verify the MAC of a PKCS#12 file if it has one, and decrypt its keys and certificates."""
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
         raise FormatError("it does not start with a PKCS#12 header")
@@ -178,7 +179,9 @@ def _read_authenticated_content(element: der.Element) -> bytes:
 def _decrypt_with_cryptography(
     data: bytes, password: str, contents: pkcs12.Contents, schemes: list[Scheme]
 ) -> pkcs12.Contents:
-    """Decrypt a PKCS#12 file that uses RC2 or RC4 with cryptography, which reads only one key.
+    """Decrypt a PKCS#12 file that uses RC2 or RC4 with the library cryptography, which reads only one key.
+
+    ``contents`` is what is already decrypted, and ``schemes`` are the file's encryption algorithms.
 
     Raises:
         WrongPassphrase: cryptography cannot decrypt the file either.
@@ -206,7 +209,7 @@ def _decrypt_with_cryptography(
 
 
 def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[KeySummary, ...], tuple[str, ...]]:
-    """Return the keys in a PKCS#12 file, and the digests of the other certificates.
+    """Return each PKCS#12 key's ID, name and certificate digest, and the digests of the remaining certificates.
 
     Certificates are matched to keys by their public key, regardless of the bag attributes.
     """
@@ -251,6 +254,7 @@ def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
 
 
 def _read_bmp_string_attribute(attributes: dict[str, bytes], oid: str) -> str | None:
+    """Return the text of the bag attribute with this OID, or None if it is missing or not a BMPString."""
     value = attributes.get(oid)
     if value is None or value[0] != pkcs12_write.BMP_STRING:
         return None

@@ -123,6 +123,7 @@ def _encode_certificate_bag(certificate: bytes, attributes: bytes) -> bytes:
 
 
 def _encode_bag(oid: str, value: bytes, attributes: bytes) -> bytes:
+    """Return a DER SafeBag of the type ``oid``, with this encoded value and attributes."""
     fields = [der.oid(oid), der.write(0xA0, value)]
     if attributes:
         fields.append(der.write(der.SET, attributes))
@@ -130,6 +131,7 @@ def _encode_bag(oid: str, value: bytes, attributes: bytes) -> bytes:
 
 
 def _encode_bag_attributes(entry: Entry, for_key_bag: bool = False) -> bytes:
+    """Encode a key's friendlyName and localKeyId; with ``for_key_bag``, also its Windows provider name, if any."""
     name = der.write(BMP_STRING, entry.friendly_name.encode("utf-16-be"))
     local_key_id = _encode_octet_string(bytes.fromhex(entry.key.facts.key_id)[:20])
     attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, local_key_id)]

@@ -67,9 +67,10 @@ def is_only_pem_or_der(content: bytes) -> bool:
 
 
 def is_usable_as_option(path: str) -> bool:
-    """Return whether a path can be used unchanged as the value of a module option.
+    """Return whether a path can be reported to the user and then used unchanged as the value of a module option.
 
-    Results escape characters that are not printable, and Ansible expands ``$NAME``.
+    It must be printable, because this module's results escape other characters, and have no ``$``, which Ansible
+    would expand.
     """
     return untrusted_files.format_path(path) == path and "$" not in path
 
@@ -186,10 +187,10 @@ def find_copies(
 
 
 def _find_chain_files(key_file: FileInfo, chosen: CertificateFile, problems: list[str]) -> list[str]:
-    """Return the paths of the files in the chosen certificate's directory that contain its chain.
+    """Return the paths of the files next to the certificate file ``chosen`` that contain its CA chain.
 
     The file name must contain "chain". The same content in ca.pem may be a service's trust anchors, which must not
-    change when the issuer does.
+    change when the issuer does. A message about each unreadable file is appended to ``problems``.
     """
     directory = os.path.dirname(chosen.path)
     chain_paths = []

@@ -96,6 +96,7 @@ def describe_subject_and_expiry(facts: CertificateFacts) -> SubjectAndExpiry:
 
 
 def _describe_key_and_fingerprint(facts: CertificateFacts, parts: certificate_parts.Parts) -> CommonDescription:
+    """Return the key ID, key algorithm and SHA-256 fingerprint of a certificate or CSR."""
     return {
         "key_id": facts.key_id,
         "algorithm": _find_algorithm(parts.public_key),
@@ -104,6 +105,7 @@ def _describe_key_and_fingerprint(facts: CertificateFacts, parts: certificate_pa
 
 
 def _find_algorithm(public_key: bytes) -> str | None:
+    """Return the algorithm name of a DER public key, or None if it is malformed."""
     try:
         return identity.read_algorithm_name(public_key)
     except FormatError:
@@ -111,6 +113,7 @@ def _find_algorithm(public_key: bytes) -> str | None:
 
 
 def _describe_usage_extensions(facts: CertificateFacts) -> UsageDescription:
+    """Return the names in keyUsage and extendedKeyUsage, each None without the extension."""
     description: UsageDescription = {"key_usage": None, "extended_key_usage": None}
     if facts.key_usage is not None:
         description["key_usage"] = list(facts.key_usage)
@@ -174,6 +177,7 @@ def escape_for_display(text: str) -> str:
 
 
 def _format_distinguished_name(element: der.Element) -> str | None:
+    """Return an X.509 name as text for display, or None if it is malformed."""
     try:
         parts = [_format_rdn(relative) for relative in element.expect(der.SEQUENCE).children()]
     except (FormatError, ValueError):

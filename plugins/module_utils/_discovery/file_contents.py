@@ -115,7 +115,10 @@ def read(data: bytes) -> Contents:
 
 
 def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[FoundKey]:
-    """Yield the private keys in a file's content, in all supported formats."""
+    """Yield the private keys in a file's content, in all supported formats.
+
+    The flags tell whether to look also for PEM blocks, and for PEM blocks that are encoded in Base64 once more.
+    """
     if data[:4] in keystore.CONTAINERS:
         yield from keystores.read_java_keystore(data)
     elif data.startswith(putty.MAGIC):
@@ -135,7 +138,7 @@ def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[Fou
 def _limit_keys(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
     """Cap the number of private keys reported for one file; return those kept, and a message if any are omitted.
 
-    No single file may fill the search's result. The limit is lower for data that only resembles a key.
+    This keeps one file from crowding out the other results of a search. Unreadable keys have a lower limit.
     """
     kept = []
     unreadable_count = 0
@@ -212,7 +215,7 @@ def _strip_trailing_bytes(data: bytes) -> bytes:
 
 
 def _has_encrypted_pkcs8_fields(data: bytes) -> bool:
-    """Return whether DER data is an algorithm and an OCTET STRING, and thus neither a public key nor malformed."""
+    """Return whether DER data has the fields of an EncryptedPrivateKeyInfo: a SEQUENCE and an OCTET STRING."""
     try:
         tags = [element.tag for element in der.read_first(data).children()]
     except FormatError:

@@ -101,6 +101,7 @@ def build_unread_key(
     Args:
         kind: Selects the error message: ``openpgp``, ``ssh1``, ``pkcs12`` or ``keystore``.
         container: The file format to report; by default, ``kind``.
+        encrypted: Whether the file needs a passphrase, or None if that is unknown.
         sealed: The encrypted data on which passphrases can be tried later.
     """
     return FoundKey(container or kind, encrypted, error=KeyUnreadable(_UNREAD_MESSAGES[kind]), encrypted_data=sealed)

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 
 def read_pkcs12_file(data: bytes) -> list[FoundKey]:
-    """Return the unencrypted keys in a PKCS#12 file, and one more entry for any encrypted or malformed content."""
+    """Describe the unencrypted keys in a PKCS#12 file, and add an error entry if any part is encrypted or malformed."""
     try:
         contents = pkcs12.read(data)
     except FormatError:
@@ -33,7 +33,7 @@ def read_pkcs12_file(data: bytes) -> list[FoundKey]:
 
 
 def read_java_keystore(data: bytes) -> list[FoundKey]:
-    """Return the keys in a JKS or JCEKS keystore, and one more entry if the keystore could not be read completely."""
+    """Describe the keys in a JKS or JCEKS keystore, and add an error entry if it could not be read completely."""
     container = keystore.CONTAINERS[data[:4]]
     contents = keystore.read(data)
     keys = [_describe_by_certificate(chain[:1], container) for chain in contents.key_chains]

@@ -162,9 +162,9 @@ class _Certificate:
     last_path: str = ""
 
     def add_path(self, path: str, keep: bool) -> int:
-        """Record another file that contains the certificate, and return the number of bytes stored for it.
+        """Store the path of another file that contains the certificate; return its length, or 0 if it is not stored.
 
-        Two copies in one file count once. Unless ``keep`` is true, the file is only counted.
+        Two copies in one file count once. If ``keep`` is false or there are too many paths, the file is only counted.
         """
         if path in (self.last_path, self.paths[0]):
             return 0
@@ -181,6 +181,7 @@ class _Search:
     """The state of one search."""
 
     def __init__(self, spec: SearchSpec) -> None:
+        """Prepare a search for keys and certificates, with the directories, exclusions and limits in ``spec``."""
         self._spec = spec
         excludes = Exclusions(spec.exclude) if spec.exclude else None
         self._walk = Walk(spec.limits, _should_read, excludes=excludes, mounts=read_mounts())
@@ -229,7 +230,10 @@ class _Search:
     # --- directories --------------------------------------------------------------------------------------------------
 
     def _search_directories(self) -> frozenset[str]:
-        """Collect the keys and certificates in all directories; return the fully read directories that have keys."""
+        """Record the keys and certificates in the directories to search.
+
+        Return the directories that contain a private key, and in which nothing was skipped or left unread.
+        """
         if self._spec.recursive:
             walk_items = self._walk.run(deep=self._spec.paths)
         else:
@@ -417,4 +421,5 @@ def _parse_certificate(data: bytes, path: str) -> tuple[CertificateFacts | None,
 
 
 def _build_file_info(path: str, status: os.stat_result) -> FileInfo:
+    """Return a file's path, mode, uid, gid, modification time and number of hard links."""
     return FileInfo(path, status.st_mode & 0o7777, status.st_uid, status.st_gid, status.st_mtime, status.st_nlink)

@@ -48,6 +48,7 @@ class Problems:
     """Messages about what a search did not examine: the first hundred distinct ones, and a count of the rest."""
 
     def __init__(self) -> None:
+        """Create an empty collection of messages about what a file search skipped."""
         self._messages: dict[str, None] = {}  # an ordered set
         self._omitted = 0
 

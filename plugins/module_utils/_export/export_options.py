@@ -82,7 +82,10 @@ class ExportSpec:
 
     @property
     def encrypt_to(self) -> EncryptToOption:
-        """The option ``encrypt_to``: the recipient of the whole exported file. Set if ``envelope_certificate`` is."""
+        """The option ``encrypt_to``, which names the recipient to whom the whole exported file is encrypted.
+
+        Use it only for such an export, which is one with an ``envelope_certificate``.
+        """
         return cast(EncryptToOption, self.item["encrypt_to"])
 
     @property
@@ -191,7 +194,7 @@ def _check_windows_provider(item: ExportItem) -> None:
 
 
 def _check_pkcs8(item: ExportItem) -> None:
-    """Raise OptionError if the export's options do not apply to a PKCS#8 file."""
+    """Raise OptionError unless an export to a PKCS#8 file has exactly one key, and no ``profile: windows``."""
     if len(item["keys"]) != 1:
         raise OptionError("keys: a PKCS#8 file holds one key; give format: pkcs12 for several")
     if item["profile"] == "windows":

@@ -68,7 +68,7 @@ class Plan:
 
     @property
     def writes(self) -> bool:
-        """Whether the keys will be written to the destination."""
+        """Whether this export will create or replace its destination, which is a file or a key on a token."""
         return self.action in ("created", "replaced")
 
 
@@ -127,7 +127,9 @@ def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]
 
 
 def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan:
-    """Plan to keep an earlier export whose keys have since been removed from this host.
+    """Return the plan to leave an earlier export as it is, because its keys have since been removed from this host.
+
+    ``planned`` is the plan so far, and ``removed_sources`` are the keys that are gone.
 
     Raises:
         KeyNotFound: The requested export differs from the last one, and cannot be written without the keys.
@@ -196,7 +198,10 @@ def _read_existing_password_file(spec: ExportSpec, history: tuple[ExportVersion,
 
 
 def _refuse_to_replace_key_file(path: str, existing: ExistingFile) -> None:
-    """Raise KeyExists if the file is a private key in a format that no export has. Even ``force`` keeps such a file."""
+    """Raise KeyExists if the file to overwrite is a private key other than encrypted PKCS#8 or PKCS#12.
+
+    An export never writes such a file, so not even the option ``force`` replaces it.
+    """
     labels = {piece.label for piece in pem.split(existing.content)}
     is_key_file = False
     if labels:

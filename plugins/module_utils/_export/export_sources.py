@@ -159,6 +159,7 @@ def read_sources(
 
 
 def _get_path_and_passphrase(item: KeyItem) -> tuple[str, str | None]:
+    """Return the path of a key's file, and its passphrase or None."""
     return reference.parse_path(item["key"]).path, item["passphrase"]
 
 
@@ -344,9 +345,9 @@ def get_recorded_facts(export: _exports.ExportVersion) -> ExportFacts:
 
 
 def describe_provider(provider: str | None) -> ProviderFact:
-    """Return the entry that names the Windows cryptographic provider in the description of an exported PKCS#12 file.
+    """Return ``{"windows_provider": provider}``, which names the Windows CSP or KSP in an exported PKCS#12 file.
 
-    Without a provider, the dictionary is empty, as earlier releases stored it.
+    Without a provider, return an empty dictionary, to match the export records of earlier releases.
     """
     return {"windows_provider": provider} if provider else {}
 

@@ -153,7 +153,10 @@ class DestinationTokens:
                 )
 
     def _require_safe_token(self, spec: ExportSpec, token: OpenToken) -> None:
-        """Raise UnsafeTokenRefused if the token fails a test of key protection that is not in ``accept_findings``."""
+        """Raise UnsafeTokenRefused if tests show that the token does not enforce the protections of a signing key.
+
+        The user can tolerate failed tests by listing their names in the option ``accept_findings``.
+        """
         store_findings = self._state_dir is not None
         findings = probe_cache.read_findings(
             token.session, token.library, token.facts, self._state_dir or "", store_findings

@@ -101,10 +101,10 @@ def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
 def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:
     """Return the padding and hash arguments of a key's ``sign`` and ``verify``, or None if its type cannot sign.
 
-    ``visibility`` is ``Private`` or ``Public``, as the key is.
+    ``visibility`` is ``Private`` for a private key and ``Public`` for a public key.
 
     Raises:
-        OptionError: The key is on a curve that has no hash.
+        OptionError: The key's curve is not supported for signing.
     """
     algorithm = _algorithms.find_by_key(key, visibility)
     if algorithm is None:

@@ -33,7 +33,7 @@ class Freeze:
 
     @property
     def is_readable(self) -> bool:
-        """Whether this stored block on a key's recovery could be parsed. An unreadable one blocks the recovery too."""
+        """Whether this stored ban on recovering an archived key could be parsed. It applies even if it could not."""
         return bool(self.created)
 
 
@@ -43,7 +43,7 @@ def dump(freeze: Freeze) -> bytes:
 
 
 def parse(key_id: str, number: int, content: bytes) -> Freeze:
-    """Parse a stored freeze (a block on an archived key's recovery); ``number`` is its position among the key's.
+    """Parse a stored freeze (a ban on recovering an archived key); ``number`` is its sequence number for that key.
 
     Invalid content still blocks recovery, and yields a freeze with the error as its reason.
     """

@@ -26,4 +26,5 @@ def suggest_similar_name(name: str, others: Iterable[str]) -> str:
 
 
 def _normalize_name(name: str) -> str:
+    """Return a name in Unicode NFC, case-folded and without surrounding whitespace."""
     return unicodedata.normalize("NFC", name).casefold().strip()

@@ -34,7 +34,7 @@ PREFIXES = (
 
 
 def record(key_id: str, number: int) -> str:
-    """Return the vault path of version ``number`` of a key's archive record (its owner, certificates and agents)."""
+    """Return the vault path of version ``number`` of an archived key's metadata, such as its owner and certificates."""
     return f"records/{key_id}/{number}"
 
 
@@ -86,7 +86,8 @@ def approval(request_id: str, key_id: str, agent_id: str, number: int) -> str:
 def handover(successor_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of the secret shares that a departing recovery agent passes to the agent's successor.
 
-    It is under ``approvals/``, where an agent may create objects whose path has the agent's own ID before the number.
+    The path starts with ``approvals/`` and ends with ``<agent_id>/<number>``, because the vault's access rules let the
+    departing agent (``agent_id``) create such paths.
     """
     return f"approvals/handover/{successor_id}/{agent_id}/{number}"
 
@@ -97,14 +98,14 @@ def proof(agent_id: str, number: int) -> str:
 
 
 def replacement(recipient_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of the secret shares that one recovery agent releases to another, who computes new ones."""
+    """Return the vault path of the Shamir shares that one recovery agent sends to another to split the secret anew."""
     return f"approvals/replacement/{recipient_id}/{agent_id}/{number}"
 
 
 def succession(successor_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of a recovery agent's signed statement that names the agent who replaces them.
 
-    The statement contains no secret shares and is small, because every reader of an archive record fetches it.
+    The statement is kept small, without secret shares, because it is fetched whenever an archived key's metadata is.
     """
     return f"approvals/succession/{successor_id}/{agent_id}/{number}"
 
@@ -180,7 +181,10 @@ def destroyed(key_id: str) -> str:
 
 
 def retired_revision(key_id: str, number: int) -> str:
-    """Return the vault path of the marker that the secret shares of one version of a key's archive were destroyed."""
+    """Return the vault path of the marker that an outdated set of Shamir shares of an archived key was destroyed.
+
+    ``number`` is the version of the key's metadata that lists these shares.
+    """
     return f"destroyed/revision/{key_id}/{number}"
 
 

@@ -184,7 +184,7 @@ def parse(data: bytes) -> Record:
 
 
 def _load_any_version(data: bytes) -> dict[str, Any]:
-    """Parse the JSON object of an archive record in either format version."""
+    """Parse an archived key's JSON metadata, in the format for key files or in that for keys wrapped by a token."""
     try:
         return canonical.load_object(data, VERSION, _FIELDS)
     except UnknownVersion:

@@ -128,6 +128,7 @@ class Draft:
             raise explain_error(error, self.file.path) from error
 
     def _create_hard_link(self, name: str) -> None:
+        """Link the temporary file under this name in its directory."""
         if self.temporary_name is None:
             os.link(f"/proc/self/fd/{self.descriptor}", name, dst_dir_fd=self.directory, follow_symlinks=True)
         else:

@@ -49,7 +49,7 @@ def copy_attributes(source: int, target: int, mode: int) -> None:
 
 
 def _read_attributes(file: int) -> dict[str, bytes]:
-    """Return those extended attributes of an open file that should be copied."""
+    """Return an open file's ACLs and its user, trusted and security attributes, except those derived from content."""
     if not hasattr(os, "listxattr"):
         return {}
     try:

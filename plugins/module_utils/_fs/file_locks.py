@@ -74,7 +74,7 @@ def hold(
 def lock_directories(directories: Sequence[int]) -> None:
     """Keep other runs from replacing or removing files in these open directories until the descriptors are closed.
 
-    If the file system cannot lock directories, the comparison with a file's old content is the only guard.
+    If the file system cannot lock directories, do nothing: writers then only check that a file is unchanged.
 
     Raises:
         FileError: Another process holds a lock for too long.
@@ -86,6 +86,7 @@ def lock_directories(directories: Sequence[int]) -> None:
         by_inode[status.st_ino, status.st_dev] = directory
 
     def lock_all() -> bool:
+        """Try to lock the directories, and return False if one is busy."""
         return all(_try_lock_directory(by_inode[inode]) for inode in sorted(by_inode))
 
     if not _retry_until_timeout(lock_all, _DIRECTORY_TIMEOUT):
@@ -118,6 +119,7 @@ class _NamedLock:
     """An exclusive lock on a lock file."""
 
     def __init__(self, directory: int, directory_path: str, name: str) -> None:
+        """Prepare to lock the file ``name`` in an open directory."""
         self._directory = directory
         self._name = name
         self._file = -1

@@ -120,7 +120,10 @@ def open_through_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
 
 
 def _follow_links(path: str, flags: int, owners: dict[int, str]) -> int:
-    """Open the file at the end of a chain of symbolic links, and add the owners of the path to ``owners``."""
+    """Open a file through symbolic links, and return its descriptor.
+
+    Each link and directory on the way is added to ``owners``, under its owner's uid.
+    """
     for _hop in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
         with _closing(_open_by_components(parent, _O_PATH, owners)) as directory:
@@ -154,6 +157,7 @@ def _read_link(name: str, directory: int) -> tuple[int, str | None]:
 
 @contextlib.contextmanager
 def _closing(descriptor: int) -> Iterator[int]:
+    """Yield the descriptor, and close it afterwards."""
     try:
         yield descriptor
     finally:
@@ -206,7 +210,10 @@ def _record_directory_owner(owners: dict[int, str], name: str, status: os.stat_r
 def _check_and_read_link(
     name: str, directory: int, status: os.stat_result, link_count: int, path: str, owners: dict[int, str] | None
 ) -> str:
-    """Return a symbolic link's target. Add its owner to ``owners``; if that is None, refuse another user's link."""
+    """Return the target of the symbolic link ``name`` in an open directory, and add it to ``owners`` under its uid.
+
+    If ``owners`` is None, refuse another user's link. ``link_count`` counts the links in ``path``, to detect a loop.
+    """
     if owners is not None:
         owners.setdefault(status.st_uid, name)
     elif status.st_uid not in (0, os.geteuid()):

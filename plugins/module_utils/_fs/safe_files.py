@@ -315,6 +315,7 @@ def _copy_extended_attributes(source_path: str, target: int, mode: int) -> None:
 
 @contextlib.contextmanager
 def _closing(descriptor: int) -> Iterator[int]:
+    """Yield the descriptor, and close it afterwards."""
     try:
         yield descriptor
     finally:
@@ -371,7 +372,10 @@ def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFil
 
 
 def _build_comparison_key(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
-    """Return a file's digest, mode, uid and gid. All are compared, because its replacement copies mode and owner."""
+    """Return a file's digest, mode, uid and gid, to detect a change before it is replaced; None for no file.
+
+    Mode and owner count, because a replacement copies them.
+    """
     if file is None:
         return None
     return hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid

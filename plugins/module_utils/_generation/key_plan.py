@@ -94,7 +94,7 @@ class KeySpec:
 
     @property
     def token_spec(self) -> TokenSpec:
-        """The token options, for code that handles only keys on tokens."""
+        """The key's PKCS#11 URI, PIN and other token options; raise AssertionError for a key file."""
         if self.token is None:
             raise AssertionError("only keys on tokens come here")
         return self.token
@@ -119,14 +119,14 @@ class ExistingKey:
 
     @property
     def required_file(self) -> safe_files.ExistingFile:
-        """The key file, for code that handles only files."""
+        """The key file's content, mode and owner; raise AssertionError for a key on a token."""
         if self.file is None:
             raise AssertionError("only keys in files come here")
         return self.file
 
     @property
     def token_pair(self) -> Pair:
-        """The key objects, for code that handles only keys on tokens."""
+        """The private and public key objects on the token; raise AssertionError for a key file."""
         if self.token is None:
             raise AssertionError("only keys on tokens come here")
         return self.token
@@ -158,7 +158,7 @@ class PlannedAction:
 
     @property
     def required_key(self) -> ExistingKey:
-        """The existing key, for planned actions that need one."""
+        """The existing key that the action applies to; raise AssertionError if there is none."""
         if self.existing is None:
             raise AssertionError("only actions on an existing key come here")
         return self.existing
@@ -171,22 +171,28 @@ AppliedDecision = tuple[PlannedAction, Optional[ExistingKey]]
 class KeyStorage(Protocol):
     """The operations that differ between key files and tokens; ``FileStorage`` and ``TokenStorage`` document them."""
 
-    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]: ...
+    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
+        """Return the existing key, or None, at each desired path or URI."""
+        ...
 
-    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
+    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
+        """Describe how the key's file format, encryption or PKCS#11 attributes differ from the desired ones."""
+        ...
 
     def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
         """Return whether the key file needs another mode, owner or group."""
         ...
 
-    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
+    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
+        """Return a warning if other users can access the key file."""
+        ...
 
     def check_decision(self, decision: PlannedAction) -> None:
         """Raise an error if a key's planned action cannot be applied safely."""
         ...
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
-        """Return the key's signed statement that it is a signing key."""
+        """Sign a proof of possession with the key; return None if its type is not used to sign."""
         ...
 
     def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
@@ -219,7 +225,7 @@ def read_key_specs(items: Sequence[KeyItem]) -> list[KeySpec]:
 
 
 def _identify_location(spec: KeySpec) -> object:
-    """Return a value that identifies the key's location. Two names for one token are detected only at login."""
+    """Return a comparable form of the key's path or URI, to detect duplicates. It misses two names for one token."""
     if spec.token is not None:
         uri = spec.token.uri
         return (uri.module_path, uri.token, uri.serial, uri.label or uri.object_id)
@@ -263,13 +269,17 @@ def _read_key_spec(item: KeyItem) -> KeySpec:
 
 
 def _refuse_options(item: KeyItem, options: dict[str, list[object]], kind: str) -> None:
-    """Raise OptionError if the item sets one of ``options``, which apply only to ``kind``, to an unlisted value."""
+    """Raise OptionError if a key sets an option that is only for another ``kind`` of key, such as keys on tokens.
+
+    ``options`` maps each such option to the values that count as not set.
+    """
     for name, neutral_values in options.items():
         if item.get(name, neutral_values[0]) not in neutral_values:
             raise OptionError(f"{name}: applies only to {kind}; leave it out")
 
 
 def _read_token_spec(item: KeyItem, uri: TokenUri) -> TokenSpec:
+    """Validate and return the PIN and other token options of one item of ``keys``."""
     # Not at the top: key files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_options
 

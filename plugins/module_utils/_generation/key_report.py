@@ -100,6 +100,7 @@ def _predict_facts(decision: PlannedAction, before: KeyDescription) -> KeyDescri
 
 
 def _predict_mode_and_owner(decision: PlannedAction) -> _Protection:
+    """Predict a key file's mode, owner and group after its planned action."""
     spec = decision.spec
     file = decision.existing.file if decision.existing else None
     if file is None:
@@ -155,6 +156,7 @@ def _build_result_row(decision: PlannedAction, facts: KeyDescription, action: st
 
 
 def _describe_key(existing: ExistingKey | None) -> KeyDescription:
+    """Return a key's ID, algorithm, usage, public key and file or token attributes; all None without a key."""
     facts = _NO_KEY.copy()
     if existing is None:
         return facts
@@ -173,6 +175,7 @@ def _describe_key(existing: ExistingKey | None) -> KeyDescription:
 
 
 def _select_facts_for_diff(facts: Mapping[str, object]) -> dict[str, object]:
+    """Return the entries of a key's description that Ansible's diff shows, such as key ID and mode."""
     return {name: facts[name] for name in _DIFF_MEMBERS if name in facts}
 
 

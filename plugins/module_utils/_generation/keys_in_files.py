@@ -57,6 +57,7 @@ class FileStorage:
     """The ``KeyStorage`` for keys in files."""
 
     def __init__(self, state_dir: str, read_only: bool) -> None:
+        """Prepare to manage key files; with ``read_only``, no temporary files are removed."""
         self._state_dir = state_dir
         self._read_only = read_only
 
@@ -74,6 +75,7 @@ class FileStorage:
         return _map_all(self._read_existing_key, specs, has_passphrases)
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
+        """Read the key file at the desired path, or return None if it does not exist."""
         file = safe_files.read_key_file(spec.path, _MAX_KEY_FILE_SIZE)
         if file is None:
             return None
@@ -91,7 +93,7 @@ class FileStorage:
         return ExistingKey(file, facts, encrypted, facts.bound_usage or receipt_usage, receipt)
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Describe how the key file's format, encryption and stored usage differ from the desired ones."""
+        """Describe how a key file differs from the desired one: not PKCS#8, unknown key usage, encrypted or not."""
         differences = []
         if existing.usage is None:
             differences.append("its usage is unknown")
@@ -130,8 +132,8 @@ class FileStorage:
 
         Raises:
             FileError, KeyExists: The file cannot be written, or holds more than the key.
-            OptionError: Only this collection could decrypt the new key.
-            HalvesDiffer: A key that is to be destroyed because it is archived is not the archived key.
+            OptionError: The new key's passphrase would not work in other tools.
+            HalvesDiffer: A private key to destroy does not match the public key under which it is archived.
         """
         spec = decision.spec
         _check_keystore(decision)
@@ -155,7 +157,7 @@ class FileStorage:
             raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed{remedy}") from error
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
-        """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
+        """Sign a proof of possession with the key; return None if its type is not used to sign."""
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
@@ -233,12 +235,13 @@ def _create_files(new_keys: Sequence[_GeneratedKey]) -> list[_GeneratedKey]:
 
 
 def _build_file_replacement(new: _GeneratedKey) -> key_removal.Replacement:
+    """Return a new key file with the old one that it overwrites, and the authorization to do so."""
     old = new.decision.required_key
     return key_removal.Replacement(new.decision.required_permit, old.facts, old.required_file, new.file)
 
 
 def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | None:
-    """Return why the certificate does not confirm the declared usage of another program's key, or None."""
+    """Return why an existing key's certificate does not confirm the task's option ``usage``, or None if it does."""
     if not spec.certificate:
         return "if it has a certificate, give its path as certificate"
     if not os.path.exists(spec.certificate):
@@ -269,12 +272,12 @@ def _is_new_keystore(spec: KeySpec) -> bool:
 
 
 def _must_hold_only_key(decision: PlannedAction) -> bool:
-    """Return whether the action destroys the whole file, although the options name only the key in it."""
+    """Return whether the action would destroy other content of the key file, so that there must not be any."""
     return decision.action == "replace" or (decision.action == "remove" and not decision.spec.is_bundle)
 
 
 def _check_file_change(decision: PlannedAction) -> None:
-    """Raise an error if the key file cannot be changed, or if more than the key would be lost."""
+    """Raise an error if the key file cannot be changed, or if other content, such as a certificate, would be lost."""
     spec = decision.spec
     if decision.action in ("adjust", "replace", "remove") and os.path.islink(spec.path):
         raise FileError(
@@ -291,8 +294,8 @@ def _check_file_change(decision: PlannedAction) -> None:
 def _check_keystore(decision: PlannedAction) -> None:
     """Refuse a planned action that would replace a PKCS#12 keystore, or keep an encryption key in one.
 
-    Encryption keys are archived, but a recovery writes PEM, and nothing detects a lost keystore. Removal is refused
-    too, unless the keystore is also given as ``certificate``. A new keystore needs a password that Java accepts.
+    An encryption key could not be restored from the archive as a keystore, nor its loss detected. Removal is refused
+    too, unless the option ``certificate`` also names the keystore. A new keystore needs a password that Java accepts.
     """
     spec = decision.spec
     existing = decision.existing
@@ -320,7 +323,7 @@ def _serialize_key_file(key: PrivateKey, spec: KeySpec) -> bytes:
 
 
 def _require_matching_private_key(decision: PlannedAction) -> None:
-    """Raise HalvesDiffer if a private key to destroy does not match the public key that identifies its archive."""
+    """Raise HalvesDiffer if a private key to destroy does not match the public key under which it is archived."""
     if not relies_on_archive(decision):
         return
     spec = decision.spec
@@ -356,6 +359,7 @@ def _read_back(new: _GeneratedKey) -> AppliedDecision:
 
 
 def _build_new_key_file(decision: PlannedAction, content: bytes) -> safe_files.NewFile:
+    """Return the path, content, mode and owner of a key file to write."""
     spec = decision.spec
     old = decision.existing.required_file if decision.existing else None
     protection = choose_next_protection(old, spec.mode, spec.owner, spec.group)

@@ -174,7 +174,7 @@ class TokenStorage:
         return replaced
 
     def _get_marker_path(self, key_id: str) -> str:
-        """Return the path of the marker file that allows destroying a key once another key has its label."""
+        """Return the path of the file that marks a token key as being replaced, so that a later run may destroy it."""
         return os.path.join(self._state_dir, "replaced", key_id)
 
     def _find_existing_key(self, spec: KeySpec) -> ExistingKey | None:
@@ -194,6 +194,7 @@ class TokenStorage:
             return self._describe_key_pair(spec, pair)
 
     def _describe_key_pair(self, spec: KeySpec, pair: Pair) -> ExistingKey:
+        """Return the public key, algorithm and usage of a key pair on a token."""
         facts = token_facts.read_facts(pair.private)
         receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
@@ -241,6 +242,7 @@ class TokenStorage:
                 self._check_probe_findings(token, spec)
 
     def _warn_if_csr_missing(self, decision: PlannedAction) -> None:
+        """Add a warning if no CSR was stored when the existing key was generated, since it cannot sign one now."""
         if self._stored_csrs.read(decision.required_key.facts.key_id) is None:
             self.warnings.append(
                 f"{decision.spec.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
@@ -248,7 +250,7 @@ class TokenStorage:
             )
 
     def _check_probe_findings(self, token: OpenToken, spec: KeySpec) -> None:
-        """Raise UnsafeTokenRefused if the token fails a security check that ``accept_findings`` does not list."""
+        """Raise UnsafeTokenRefused if the token fails a security test that the user has not chosen to ignore."""
         if token.facts not in self._probe_findings:
             store_findings = not self._read_only
             findings = read_findings(token.session, token.library, token.facts, self._state_dir, store_findings)
@@ -266,7 +268,7 @@ class TokenStorage:
             )
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
-        """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
+        """Sign a proof of possession with the key; return None if its type is not used to sign."""
         with key_in_errors(spec.key):
             private_key = card.as_private_key(existing.token_pair.private, self._get_open_token(spec).pin)
             return signing_proof.prove(private_key, existing.facts.key_id)

@@ -68,7 +68,10 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
 
 
 def require_matching_private_key(decision: PlannedAction) -> None:
-    """Raise an error unless a private key to destroy matches the public key that identifies its archive."""
+    """Raise an error unless the token proves that a private key to destroy is the one that was archived.
+
+    The key is tested against the public key under which it is archived. Keys that need no archive are not tested.
+    """
     if not relies_on_archive(decision):
         return
     key = decision.required_key
@@ -84,9 +87,9 @@ def require_matching_private_key(decision: PlannedAction) -> None:
 
 
 def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
-    """Raise NotWrappable if a key to generate on a smart card has ``archive: required``.
+    """Raise NotWrappable if a key to generate on a smart card must be archivable (option ``archive: required``).
 
-    Cards export no key. This is not tried out, because the card would keep the test key.
+    Cards never export private keys. This is assumed rather than tested, because a test key would stay on the card.
     """
     if spec.token_spec.archive == "required" and not token.can_copy_objects:
         raise NotWrappable(

@@ -73,7 +73,7 @@ class KeyOnToken:
         return self.private_key is not None
 
     def build_token_row(self) -> TokenRow | None:
-        """Return the token and the key's attributes as the module reports them, or None without a token."""
+        """Return the token's label, serial and model and the key's attributes; None if the token is unavailable."""
         if self.token is None:
             return None
 

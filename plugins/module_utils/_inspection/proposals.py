@@ -198,7 +198,7 @@ def _is_below(path: str, directory: str) -> bool:
 
 
 def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
-    """Return a message if provisioning cannot handle the key file's format, layout or path."""
+    """Return why this collection cannot manage a found key file, given its format, layout or path; None if it can."""
     if found.key.container in _UNSUPPORTED:
         return _UNSUPPORTED[found.key.container]
     if found.file_info.path in host.partly_decrypted:
@@ -214,10 +214,9 @@ def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
 
 
 def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
-    """Read a found key file as provisioning will, and record in its suggested inventory item if it needs a passphrase.
+    """Test that a found key file is readable, and return the reason why this collection cannot use it, or None.
 
-    Returns:
-        The reason why the file is unusable, or None.
+    If it needs a passphrase, that is recorded in ``proposal``, the Ansible inventory entry to suggest for the key.
     """
     try:
         content = key_files.read_content(found.file_info.path)

@@ -54,7 +54,7 @@ def is_keystore(content: bytes) -> bool:
 
 
 def import_keystores() -> Any:
-    """Import and return _delivery/service_keystores.py, which most hosts do not need."""
+    """Import and return the Python module for PKCS#12 keystores, which most hosts do not need."""
     from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import service_keystores
 
     return service_keystores

@@ -84,7 +84,7 @@ def read_mode(text: str) -> int:
     """Parse the option ``mode`` of a key file into permission bits.
 
     Raises:
-        OptionError: The mode is not octal, exceeds ``WIDEST_MODE``, or does not let the owner read.
+        OptionError: The mode is not octal, allows more than 0660, or does not let the owner read.
     """
     try:
         mode = int(text, 8)
@@ -148,7 +148,7 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
 
 
 def choose_lock_directory(state_dir: str, check_mode: bool) -> str | None:
-    """Return the state directory for token locks, or None in check mode if it has no lock directory yet."""
+    """Return ``state_dir`` as the directory for token lock files; None if check mode would have to create ``locks``."""
     if check_mode and not os.path.isdir(os.path.join(state_dir, "locks")):
         return None
     return state_dir

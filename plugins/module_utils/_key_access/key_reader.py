@@ -54,7 +54,7 @@ def _import_pkcs12_keys() -> Any:
 
 
 def _load_for_decryption(content: bytes, passphrase: str | None) -> PrivateKey:
-    """Load a key only for decrypting data, even if its legacy encryption hides whether it is RSASSA-PSS."""
+    """Load a private key to decrypt data with, accepting legacy ciphers whose decryption loses the type RSASSA-PSS."""
     try:
         return key_file.load(content, passphrase)
     except KeyUnreadable as error:
@@ -94,7 +94,7 @@ class KeyReader:
     """
 
     def __init__(self, only_decrypts: bool = False) -> None:
-        """Create a reader; with ``only_decrypts``, it loads a key even if its encryption hides whether it may sign."""
+        """Create a key file reader; ``only_decrypts`` also accepts legacy files whose key usage cannot be checked."""
         self._only_decrypts = only_decrypts
         self._bundles: dict[tuple[bytes, str | None], Any] = {}
         self.certificates: list[CertificateFacts] = []

@@ -129,9 +129,9 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
 def _gather_evidence(
     candidates: Sequence[Candidate], state_dir: str
 ) -> tuple[dict[int, list[Evidence]], dict[int, str]]:
-    """Collect the certificates and other signs of usage for each key to be removed, once per path of the key.
+    """Collect the certificates and other signs of whether each key to be removed was used for encryption.
 
-    Return these and the errors about unreadable certificates, both by the key's index.
+    Return these (one entry per path of the key) and the errors about unreadable certificates, both by the key's index.
     """
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence, evidence_gathering
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
@@ -166,8 +166,8 @@ def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
     """Return the authorization to remove or overwrite a key, unless it must be archived first.
 
     Args:
-        confirmed: By key ID, the digest of the archived copy that the controller has verified. This host's archive
-            receipt must name the same one: neither the vault nor the receipt is enough alone.
+        confirmed: By key ID, the digest of the archived copy that the controller has verified. It must equal the one
+            that this host stored when archiving the key: neither is enough alone.
 
     Raises:
         NotArchivedRefused: Data may be encrypted to the key, and its archive is not confirmed.
@@ -205,5 +205,6 @@ def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
 
 
 def _require_same_key(permit: Permit, key_id: str) -> None:
+    """Raise AssertionError unless ``permit`` authorizes destroying this key."""
     if permit.key_id != key_id:
         raise AssertionError("a permit covers only the key that it was issued for")

@@ -78,12 +78,12 @@ class OpenToken:
 
     @cached_property
     def can_copy_objects(self) -> bool:
-        """Whether the token can copy objects. Smart cards cannot, and they also keep session objects."""
+        """Whether the token supports C_CopyObject. Smart cards do not, and they also store session objects for good."""
         return calls.can_copy_objects(self.library)
 
     @cached_property
     def has_fixed_labels(self) -> bool:
-        """Whether the token neither copies nor changes objects, like AWS CloudHSM."""
+        """Whether keys cannot be relabelled, as the token can neither copy nor modify objects (e.g. AWS CloudHSM)."""
         return not self.can_copy_objects and not calls.can_set_attributes(self.library)
 
     def read_objects(self, in_full: bool = False) -> None:
@@ -184,11 +184,11 @@ class OpenTokens:
         return self._by_key.get(key)
 
     def __enter__(self) -> OpenTokens:
-        """Lock the libraries, find the tokens, and log in.
+        """Lock the PKCS#11 libraries against other runs, find the tokens, and log in.
 
         Raises:
             TokenError: A token is missing or refuses, for example with WrongPin.
-            OptionError: Two items give different PINs for one token.
+            OptionError: Two keys give different PINs for one token.
         """
         with contextlib.ExitStack() as stack:
             library_paths = [str(requested.uri.module_path) for requested in self._requested_keys]
@@ -207,7 +207,7 @@ class OpenTokens:
         self._stack.close()
 
     def _register_key(self, requested: RequestedKey) -> None:
-        """Find the token of a requested key, and register the key with it."""
+        """Find the token that a key's URI selects, and add the key to the list of the task's keys on that token."""
         try:
             token = self._find_token(requested.uri, requested.pin)
         except TokenMissing:

@@ -24,6 +24,7 @@ class KeyRing(ExitStack):
     """A cache of keys by option name, which stay open until its block exits. Pass it as the option ``key_ring``."""
 
     def __init__(self) -> None:
+        """Create an empty cache of loaded private keys."""
         super().__init__()
         self.keys: dict[str, Any] = {}
 

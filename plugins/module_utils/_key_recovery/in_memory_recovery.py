@@ -47,7 +47,7 @@ except ImportError as error:
 
 
 def load_pending_request(state_dir: str, request_id: str, key_ids: list[str]) -> pending_requests.PendingRecovery:
-    """Return this host's own copy of its request to recover archived keys, which must be unexpired and include these.
+    """Return this host's stored request to recover archived keys, which must be unexpired and ask for ``key_ids``.
 
     Raises:
         StateError: This host has no pending recovery request with this ID.
@@ -131,8 +131,9 @@ def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
 def require_matching_request(pending: pending_requests.PendingRecovery | None, params: key_recovery.Options) -> None:
     """Raise RequestMismatch if the task's keys differ from those in this host's request to recover archived keys.
 
-    Each target token must be the one that the request names. With the option ``into``, the task must list every
-    requested key. Call this before a PKCS#11 library is loaded or a key is decrypted.
+    Each target token must be the one that the request names. With the option ``into`` (a directory to recover to),
+    the task must list every requested key. Without a request (``pending`` is None), nothing is checked. Call this
+    before a PKCS#11 library is loaded or a key is decrypted.
     """
     if pending is None:
         return
@@ -165,7 +166,7 @@ def require_requested_locations(pending: pending_requests.PendingRecovery, items
 
 
 def list_unrecorded_keys(state_dir: str, request_id: str, recovered_ids: set[str]) -> list[str]:
-    """Return the IDs of the recovered keys that the pending recovery request does not record as recovered yet."""
+    """Return those of ``recovered_ids`` that this host's request for archived keys still lists as outstanding."""
     pending = pending_requests.find(state_dir, request_id)
     if pending is None:
         return []

@@ -41,9 +41,9 @@ class Deposit:
     index: Mapping[str, int] | None = field(repr=False)
 
     def find_last_revision(self, revisions: Sequence[Record]) -> int:
-        """Return the newest revision number of a key's archive record that is known to be in this deposit, or 0.
+        """Return the number of the newest version of an archived key's metadata known to be in this deposit, or 0.
 
-        An escrow deposit is a copy of the key archive for a third party. ``revisions`` are all versions of the record.
+        A deposit is a copy of the key archive for a third party. ``revisions`` are all versions of that metadata.
         """
         if self.index is not None:
             return self.index.get(revisions[0].key_id, 0)

@@ -73,7 +73,7 @@ def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], 
 
     Args:
         searches: The search results by host name.
-        is_declared: Whether to list the copies that the inventory variable keyops_keys names, or the others.
+        is_declared: True lists only the files that the Ansible inventory configures as keys; False only the others.
     """
     copies = []
     for host, search in searches.items():

@@ -60,12 +60,15 @@ class EndingKeys:
 
 
 def format_event_prefix(host: str, state: str) -> str:
-    """Return the prefix of the event detail that logs a host's new state, such as ``retired``."""
+    """Return the start of the log message that a host has a new state, such as ``host web1 is retired: ``."""
     return f"host {host} is {state}: "
 
 
 def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
-    """Divide a retiring host's present and past keys into those that are retired with it and those that stay in use."""
+    """Divide the keys of a host that is being decommissioned into those that end with it and those that stay in use.
+
+    A key stays in use if, for example, it was exported or other hosts have it. ``survey`` describes all archived keys.
+    """
     certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
     claimed = certified - set(host.proven)
 

@@ -29,7 +29,7 @@ _PAGE_SIZE = 1000
 
 
 def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
-    """Return the IDs of the keys whose possession a host has proven.
+    """Return the IDs of the keys whose possession a host has proven. ``survey`` describes all archived keys.
 
     A host proves possession by archiving a key, registering it as a signing key, or signing a recovery request with it.
     """
@@ -75,7 +75,7 @@ def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> 
 
 
 def clear_expected_keys(vault: Vault, host: str) -> None:
-    """Record in the vault that no archived key is expected on the host any more, so that none counts as lost."""
+    """Empty the vault's list of the archived keys that a host should have, so that none is later reported as lost."""
     expected = location_notes.find_expected(vault, host)
     location_notes.record_changes(vault, host, dict.fromkeys(expected, ""), expected)
 
@@ -116,7 +116,7 @@ class FoundKey:
 
     @property
     def reason_to_keep(self) -> str | None:
-        """The host's reason to assume that data is encrypted to the key; None if the key has only signed."""
+        """Why the host assumes that data may be encrypted to this key; None if the key was used only for signing."""
         reason = self.evidence.get("may_have_encrypted", "the search did not examine its usage")
         return None if reason is None else str(reason)
 
@@ -144,9 +144,10 @@ class SearchResult:
 
 
 def parse_search_result(result: object) -> SearchResult:
-    """Parse what the module private_key_info returned from a search of a host's keys, or a part of that result.
+    """Parse the keys and certificates that the module private_key_info returned from searching a host.
 
-    An invalid result is reported as ``problem`` and never raises, because one host must not stop the others.
+    ``result`` may be only a part of the module's result. If it is invalid, the returned object's ``problem`` says why.
+    Nothing is raised, because one host must not stop the others.
     """
     if not isinstance(result, Mapping) or not result:
         return SearchResult(problem="it was not searched")

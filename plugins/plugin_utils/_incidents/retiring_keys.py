@@ -54,12 +54,12 @@ def find_keys_to_remove(
 ) -> list[KeyToRemove]:
     """Return the keys to remove from a host that is taken out of service.
 
-    These are the keys in the inventory variable keyops_keys, their old and next keys from key rotations, and other
-    files with one of the host's keys.
+    These are the keys that the Ansible inventory configures for it, their old and next keys from key rotations, and
+    other files with one of the keys in ``host_key_ids``.
 
     Args:
         search: The keys that a search of the host found.
-        waived: The paths or URIs of the keys whose ``destroy_unarchived`` allows removal without an archive.
+        waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
     """
     declared_keys = [key for key in search.keys if key.is_declared]
     keys_to_remove = []
@@ -74,7 +74,7 @@ def find_keys_to_remove(
 
 
 def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey:
-    """Return the key from the inventory (keyops_keys) of which ``key`` is a copy, or else ``key`` itself."""
+    """Return the key configured in the inventory (``declared_keys``) that has the same key ID, or else ``key``."""
     for candidate in declared_keys:
         if candidate.key_id == key.key_id:
             return candidate
@@ -82,9 +82,9 @@ def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey
 
 
 def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey | None:
-    """Return the key from the inventory whose old or next key from a key rotation is in the file ``key``, or None.
+    """Return the key configured in the inventory whose predecessor or successor is in the file ``key``, or None.
 
-    Such a file has that key's file name, followed by ``.next`` or by the start of its own key ID.
+    A key rotation names such a file like the configured one, followed by ``.next`` or by the start of its own key ID.
     """
     short_key_id = (key.key_id or "")[:16]
     for candidate in declared_keys:

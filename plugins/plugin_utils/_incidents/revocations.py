@@ -69,7 +69,7 @@ class RevocationStatus:
         ]
 
     def list_remaining_steps(self) -> list[str]:
-        """Return the operator's instruction for manual revocations, if any are needed before the run can succeed."""
+        """Return a message that asks the operator to have the remaining certificates revoked; empty if none remain."""
         if not self.by_hand:
             return []
         remedy = "then give their serial numbers as keyops_revoked_by_hand"

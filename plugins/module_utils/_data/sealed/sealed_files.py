@@ -92,6 +92,7 @@ def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
     """
 
     def raise_file_error(error: OSError) -> None:
+        """Raise an OSError from listing a directory as a FileError that names the directory."""
         raise explain_error(error, str(error.filename))
 
     for parent, subdirectories, names in os.walk(directory, onerror=raise_file_error):

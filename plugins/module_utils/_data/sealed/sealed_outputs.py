@@ -85,6 +85,7 @@ class _MaildirMatcher:
     """
 
     def __init__(self, source: Source) -> None:
+        """Prepare to check that each file in a decrypted copy of a Maildir has an original in ``source``."""
         self._src = source.src
         self._dest = source.dest
         #: By name without flags, the number of source mails that have no output with the same path.
@@ -94,9 +95,10 @@ class _MaildirMatcher:
                 self._unmatched[mail.name_without_flags] += 1
 
     def match(self, path: str) -> bool:
-        """Return whether a file in the output Maildir matches a mail or a metadata file of the source Maildir.
+        """Return whether a file in the decrypted copy of a Maildir has an original in the source Maildir.
 
-        A source mail that is matched under different flags is used up, so call this once per file.
+        A mail may have been renamed to other Maildir flags. Each original accounts for only one such mail, so call this
+        once per file.
         """
         relative_directory, name = os.path.split(os.path.relpath(path, self._dest))
         mail_folder, subdirectory = os.path.split(relative_directory)
