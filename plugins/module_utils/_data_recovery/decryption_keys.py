@@ -4,8 +4,8 @@
 
 """Load the keys that decrypt data, each as a ``Decryptor``, from files and from tokens (with one login per token).
 
-The decryptors may be used only within the context of ``load_decryptors``. The keys of a recovery request, which exist only in
-memory, are turned into decryptors in sealed_recovery.py.
+The decryptors may be used only within the context of ``load_decryptors``. The keys of a recovery request, which exist
+only in memory, are turned into decryptors in sealed_recovery.py.
 """
 
 from __future__ import annotations
