@@ -163,7 +163,7 @@ def find_by_key(key: Any, visibility: str) -> Algorithm | None:
     """Return the algorithm of a key object, or None if its type is unknown.
 
     Args:
-        key: A key of cryptography, or a token key that is registered as one (_tokens/card.py).
+        key: A key object of the library cryptography, or a PKCS#11 key with the same interface.
         visibility: ``Private`` or ``Public``: the kind of key that is expected.
     """
     if isinstance(key, RSA.get_key_class(visibility)):
@@ -183,7 +183,7 @@ def find_signature_scheme(key: Any, visibility: str) -> str:
 
 
 def get_usages(name: str) -> tuple[str, ...]:
-    """Return the usages that keys of the named algorithm can have; unsupported algorithms have none.
+    """Return the usages (``signature``, ``key_transport``, ...) of the named algorithm; none if it is unsupported.
 
     RSA keys of any size have usages, because old messages are decrypted with old keys.
     """
@@ -197,7 +197,7 @@ def format_algorithms_for_usage(usage: str) -> str:
 
 
 def find_only_usage(name: str) -> str | None:
-    """Return the algorithm's usage if it has exactly one, as X25519 and X448 do (RFC 7748), or else None."""
+    """Return the algorithm's only usage, such as ``key_agreement`` for X25519 (RFC 7748); None unless it has one."""
     usages = get_usages(name)
     return usages[0] if len(usages) == 1 else None
 
@@ -254,7 +254,7 @@ def check_can_generate(name: str, usage: str) -> None:
 
 
 def _can_prove_possession(name: str, usage: str) -> bool:
-    """Return whether the algorithm has a proof of possession for this usage: a signature, or else a challenge."""
+    """Return whether such a key can prove possession: by signing for a signing usage, else by a challenge."""
     algorithm = find_by_name(name)
     if algorithm is None:
         return False
@@ -264,7 +264,7 @@ def _can_prove_possession(name: str, usage: str) -> bool:
 
 
 def check_usage(usage: str, name: str) -> None:
-    """Raise AlgorithmError unless an existing key of this algorithm can have the usage (docs/reference/usage.md)."""
+    """Raise AlgorithmError unless an existing key of the algorithm ``name`` can have a usage such as ``signature``."""
     usages = get_usages(name)
     if usage not in usages:
         hint = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"

@@ -65,7 +65,7 @@ class ExaminedKey:
 
 @contextlib.contextmanager
 def open_task_tokens(task: HostTask[Options]) -> Iterator[Any]:
-    """Open the tokens of the task's keys and yield their ``TokenKeys``, or None if all keys are in files."""
+    """Open the task's PKCS#11 tokens and yield an accessor for their keys, or None if all keys are in files."""
     items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not items:
         yield None
@@ -87,10 +87,10 @@ def examine_keys(
 ) -> tuple[list[ExaminedKey], list[str]]:
     """Evaluate whether each key may be archived, and return the results and warnings.
 
-    An unreadable key file is an error, not a refusal.
+    An unreadable key file raises an error.
 
     Args:
-        expected: The key references at which a missing key is lost.
+        expected: The paths or URIs of archived keys, which are reported as lost if missing.
         opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
     """
     items = task.params["keys"]
@@ -160,7 +160,7 @@ def _require_absolute_paths(option: str, paths: list[str]) -> None:
 
 
 def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
-    """Return the input for the search for a key's usage, with the certificates that its item of ``keys`` names."""
+    """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
     path = ""
     if not reference.is_token(item["key"]):
         path = reference.parse_path_and_name(item["key"])[0]
@@ -170,7 +170,7 @@ def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToEx
 
 
 def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> ExaminedKey:
-    """Evaluate whether an existing key may be archived, and return it with its usage or its refusal."""
+    """Return an existing key with its usage if ``evidence`` of its use allows archiving, or else with the reason."""
     try:
         usage = check_archivable(evidence)
     except ArchiveRefusal as refusal:
@@ -187,7 +187,7 @@ def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, tok
 
 
 def _evaluate_missing_key(item: KeyItem, is_lost: bool) -> ExaminedKey:
-    """Report a missing key as lost, or evaluate its declared usage if it does not exist yet (check mode)."""
+    """Report a missing key as lost, or, if not yet generated, check that its ``usage`` option allows archiving."""
     if is_lost:
         return ExaminedKey(item, lost=True)
     try:

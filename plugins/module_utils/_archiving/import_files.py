@@ -122,6 +122,7 @@ def _walk_files(root: str) -> Iterator[str]:
     """Yield the relative paths of all files and symbolic links below a directory, without following links."""
 
     def raise_option_error(error: OSError) -> None:
+        """Raise OptionError for a directory of files to import that cannot be listed."""
         raise OptionError(
             f"path: {untrusted_files.format_path(error.filename)}: {error.strerror}; import as root (become: true)"
         )

@@ -58,7 +58,7 @@ class Row:
 
     @property
     def passwords(self) -> list[str]:
-        """The passwords to try: the cell as written, then without the spaces or formula of a spreadsheet."""
+        """The PKCS#12 passwords to try: the CSV cell as written, then without outer spaces or Excel's ``="..."``."""
         cleaned = _clean_cell(self.password)
         if cleaned == self.password:
             return [self.password]

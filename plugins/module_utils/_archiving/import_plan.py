@@ -58,7 +58,8 @@ def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
         The groups, in the order of the CSV list of files; and warnings.
 
     Raises:
-        OptionError, EvidenceNotReadable: A file that is not in the list may hide a certificate.
+        OptionError, EvidenceNotReadable: A file that the list omits is PKCS#12 or unreadable, so it might have a
+            certificate showing that a listed key signs.
     """
     findings = _search_unlisted_files(source)
     external_certificates: _CertificateIndex = {}
@@ -81,9 +82,10 @@ def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
 
 
 def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findings:
-    """Return the certificates in the import directory's files that the CSV list omits.
+    """Return the certificates in those files of the import directory that the CSV list of files to import omits.
 
-    Raise an error if such a file is a PKCS#12 file or is unreadable, because it may hide a certificate.
+    Raise an error if such a file is a PKCS#12 file or is unreadable, because it might have a certificate showing that a
+    listed key signs and so may not be archived.
     """
     unlisted = import_files.find_unlisted_pkcs12(source)
     if unlisted:
@@ -132,7 +134,7 @@ def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
 
 
 def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
-    """Identify a file's keys, and separate their certificates from those for other keys."""
+    """Return a PKCS#12 file's key identifiers, the digests of these keys' certificates, and its other certificates."""
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
     own_digests = set()
     other_certificates = []
@@ -154,7 +156,11 @@ def _add_certificates(index: _CertificateIndex, certificates: Iterable[Certifica
 def _group_by_shared_keys(
     files: dict[int, _FileSummary], lines_by_secret_id: dict[str, list[int]]
 ) -> Iterator[list[_FileSummary]]:
-    """Yield each set of files that share keys, directly or through other files. Both arguments are emptied."""
+    """Yield each set of PKCS#12 files that have keys in common, directly or through other files.
+
+    ``files`` is indexed by line number in the CSV list of files to import. ``lines_by_secret_id`` has the lines whose
+    files contain each private key. Both arguments are emptied.
+    """
     for first_line in list(files):
         members = []
         pending_lines = [first_line]

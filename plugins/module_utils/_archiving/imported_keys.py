@@ -108,7 +108,8 @@ def _collect_certificates(
 ) -> Findings:
     """Collect the certificates in these PKCS#12 files, and those found earlier for their keys in other files.
 
-    The latter come with ``groups``. That earlier search covered the keys' directories, so they are marked as searched.
+    ``groups`` carries the latter. The directories of the keys (``subjects``) are marked as searched in the result,
+    because that earlier search covered them.
     """
     certificates: list[CertificateFacts] = []
     for file in files:

@@ -86,7 +86,7 @@ class TokenKeys:
         self._wrappers: dict[int, Wrapper] = {}
 
     def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
-        """Return a token key's ID, algorithm and usage. If it is missing, return None or raise KeyNotFound."""
+        """Return a token key's ID, algorithm and usage; if missing, None with ``missing_ok``, else KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
             raise KeyNotFound(
@@ -146,7 +146,7 @@ class TokenKeys:
 def _wrap_for_agents(
     wrapper: Wrapper, wrapped: Wrapped, key_id: str, key_owner: str, groups: tuple[RecoveryGroup, ...]
 ) -> dict[tuple[str, str], WrappedKey]:
-    """Wrap the session key to every recovery agent, and return the results by group name and agent ID."""
+    """Wrap the key-wrapping key of ``wrapped`` to every recovery agent; return the results by group and agent ID."""
     wrapped_keys = {}
     for group in groups:
         for agent in group.agents:
@@ -188,7 +188,7 @@ def _parse_uri_and_pin(item: KeyItem) -> RequestedKey:
 
 
 def _find_key_on_token(item: KeyItem, token: OpenToken | None, pool: token_facts.UsageIndex) -> _KeyOnToken:
-    """Find an item's private key on its token, with the usages of all its copies in ``pool``."""
+    """Find a configured private key on its token, and add the usages that ``pool`` lists for its copies."""
     if not token:
         return _KeyOnToken(None, None)
     pair = token.find_key(reference.parse(item["key"]).uri)

@@ -42,7 +42,7 @@ def build_default_item(key: str) -> KeyItem:
 def read_public_facts(
     items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
 ) -> list[KeyFacts | None]:
-    """Return each key's ID, algorithm and usage, or None for a missing key at one of the optional locations.
+    """Return each key's ID, algorithm and usage, or None for a missing key whose path or URI is optional.
 
     Raises:
         KeyUnreadable, WrongPassphrase: The message names every such file, since users often have many.
@@ -72,7 +72,7 @@ def read_public_facts(
 
 
 def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
-    """Return a key's ID, algorithm and usage. If it is missing, return None or raise KeyNotFound."""
+    """Return a key's ID, algorithm and usage; if it is missing, None with ``missing_ok``, else raise KeyNotFound."""
     if reference.is_token(item["key"]):
         facts: KeyFacts | None = token_keys.facts(item, missing_ok)
         return facts

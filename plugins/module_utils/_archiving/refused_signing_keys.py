@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, None]:
-    """Sign a proof of possession with each key in ``keys``."""
+    """Sign a proof of possession with each of the task's keys, and return the proofs by key ID."""
     request = task.read_relay(protocol.PROVE)
     reader = KeyReader()
     proofs: dict[str, str] = {}
@@ -34,7 +34,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, Non
 
 
 def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -> None:
-    """Add a proof of possession of the key that ``load`` returns, unless the key is damaged or cannot sign."""
+    """Sign a proof of possession with the key from ``load`` into ``proofs``, unless it is damaged or cannot sign."""
     try:
         private_key = load()
         if private_key is None:

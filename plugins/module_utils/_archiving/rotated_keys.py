@@ -31,7 +31,7 @@ _PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
 
 def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
-    """Return the item of ``keys`` for a key replaced by rotation. It inherits no usage, which may have changed."""
+    """Copy a key's options for its pre-rotation key at ``key``, except the usage, which may have changed."""
     return {
         **item,
         "key": key,
@@ -46,7 +46,7 @@ def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> 
 def examine_predecessors(
     task: HostTask[Options], listed_key_ids: Collection[str]
 ) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
-    """Find the unlisted keys that rotation has replaced, and evaluate whether they may be archived.
+    """Find old keys left by rotation, except ``listed_key_ids``, and evaluate whether they may be archived.
 
     Return each with the index of the current key in ``keys``, and warnings.
     """
@@ -131,7 +131,7 @@ class _PredecessorFinder:
                     yield path, facts.key_id
 
     def _list_directory(self, directory: str) -> dict[str, list[str]]:
-        """Return the paths that end in a short key ID, as old keys do, by the path without that suffix."""
+        """Return a directory's files with a key ID suffix (old, rotated keys), by their path without that suffix."""
         if directory in self._directories:
             return self._directories[directory]
 

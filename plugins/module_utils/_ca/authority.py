@@ -95,7 +95,7 @@ class CertificateAuthority:
         return key_usage is None or bool(key_usage.crl_sign)
 
     def has_signed(self, certificate: x509.Certificate) -> bool:
-        """Return whether this CA issued a certificate, by its issuer name and signature. No record is needed."""
+        """Return whether this CA issued a certificate, judging only by its issuer name and signature."""
         ca_certificate = self.chain[0]
         if certificate.issuer != ca_certificate.subject:
             return False
@@ -104,10 +104,10 @@ class CertificateAuthority:
     def prepare_certificate(
         self, csr_pem: str, days: int, url_extensions: Sequence[x509.ExtensionType] = ()
     ) -> tuple[str, x509.CertificateBuilder]:
-        """Validate a CSR, and return its key ID and the certificate to sign.
+        """Validate a CSR, and return its key ID and the unsigned certificate, valid for at most ``days`` days.
 
         Args:
-            url_extensions: The result of ``build_url_extensions``.
+            url_extensions: The CRL distribution points and authority information access extensions to add.
 
         Raises:
             IssuerRefused: The CSR is invalid, or exceeds the CA's limits.
@@ -238,7 +238,11 @@ def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
 def _parse_csr(
     csr_pem: str, allowed_extensions: Sequence[str]
 ) -> tuple[x509.CertificateSigningRequest, csr_profiles.Content]:
-    """Parse a PEM CSR. Raise IssuerRefused unless its signature, extensions and key usage are acceptable."""
+    """Parse a PEM CSR, and return it together with a summary of its key ID and requested contents.
+
+    Raise IssuerRefused unless its signature, extensions and key usage are acceptable. ``allowed_extensions`` has the
+    OIDs that are permitted in addition to the standard ones.
+    """
     try:
         csr = x509.load_der_x509_csr(pem.read_single_block(csr_pem, pem.CSR))
         content = csr_profiles.extract_content(csr)

@@ -53,7 +53,7 @@ class Records:
     """The directory with the records of one CA key."""
 
     def __init__(self, directory: str | None, certificate_path: str, key_id: str) -> None:
-        """Locate a CA's records under ``directory``, or by default next to its certificate.
+        """Locate a CA's issuance and revocation records under ``directory``, or by default next to its certificate.
 
         The path includes the key ID, so that several CAs can share the directory.
         """

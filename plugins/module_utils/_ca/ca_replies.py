@@ -96,7 +96,7 @@ def _unwrap_pkcs7(block: bytes) -> list[bytes]:
 def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[CertificateFacts, ...]:
     """Return the key's certificate, followed by each of its issuers that the CA's reply contains.
 
-    If the reply has no certificate for the key, the path begins with another one, which validation then refuses.
+    If the reply has no certificate for the key, the path begins with another one; the caller must check.
     """
     unique = {facts.der: facts for facts in reply if facts.kind == certificate_parts.CERTIFICATE}
     candidates = [_build_candidate(facts) for facts in unique.values()]
@@ -104,7 +104,7 @@ def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[Certific
         return ()
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, str]:
-        """Prefer a currently valid certificate, then an end entity's, then the latest expiry."""
+        """Return a sort key: prefer a currently valid certificate, then an end entity's, then the latest expiry."""
         return candidate.is_current, not candidate.facts.is_authority, candidate.not_after
 
     matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
@@ -144,7 +144,7 @@ def _normalize_name(name: der.Element) -> bytes:
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
-    """Return the best issuer for the path's last certificate. If no signature verifies, validation reports it."""
+    """Return the best issuer for the path's last certificate, or None. If no signature verifies, names decide."""
     last = path[-1]
     used = {(certificate.subject, certificate.facts.key_id) for certificate in path}
     used_subjects = {certificate.subject for certificate in path}

@@ -139,6 +139,7 @@ def _read_reason(entry: x509.RevokedCertificate) -> str | None:
 
 
 def _build_entry(revocation: Revocation) -> x509.RevokedCertificate:
+    """Build the CRL entry for a revoked certificate, with its serial number, revocation date and reason."""
     builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
     builder = builder.revocation_date(times.parse(revocation.revoked_at))
     return builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False).build()

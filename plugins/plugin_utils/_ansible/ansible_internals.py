@@ -66,7 +66,7 @@ class ModuleRunner(ActionBase):
             raise
 
     def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
-        """Run a module on the task's host, and return its result without anything that could affect the play."""
+        """Run a module on the task's host, and return its result without members that set facts or add hosts."""
         filtered: list[list[str]] = []
         self._filtered = filtered
         result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)

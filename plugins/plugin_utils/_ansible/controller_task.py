@@ -88,7 +88,11 @@ class ControllerTask(Generic[OptionsT_co]):
         return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
 
     def require_own_machine(self, module: str) -> None:
-        """Raise NotOnOwnMachine unless the connection is local, as a module using a recovery agent's keys needs."""
+        """Raise NotOnOwnMachine unless the task uses ``connection: local``.
+
+        ``module`` names a module that uses a key recovery agent's private keys, which must stay on that person's
+        machine.
+        """
         if self.transport != "local":
             raise NotOnOwnMachine(
                 f"{module} must run on the agent's own machine, with connection: local (this task's connection is "

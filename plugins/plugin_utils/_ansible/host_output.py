@@ -117,7 +117,7 @@ def _get_traceback(value: Any) -> str:
 
 
 def _get_event(value: Any) -> dict[str, Any]:
-    """Return the member ``event`` of a serialized warning or exception, or an empty dictionary."""
+    """Return the details (member ``event``) of a warning or exception that Ansible serialized, or ``{}``."""
     if isinstance(value, dict) and isinstance(value.get("event"), dict):
         return value["event"]
     return {}

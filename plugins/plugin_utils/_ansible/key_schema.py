@@ -196,7 +196,10 @@ class DeclaredKey(TypedDict, total=False):
 
 
 def _read_options() -> dict[str, Option]:
-    """Return the description and consuming modules of each option that an item of ``keyops_keys`` can have."""
+    """Return, by name, each per-key option's description and the modules that use it.
+
+    Users set these options in the inventory variable ``keyops_keys``, which lists a host's private keys.
+    """
     annotations = get_type_hints(DeclaredKey, include_extras=True)
     return {name: annotation.__metadata__[0] for name, annotation in annotations.items()}
 
@@ -205,5 +208,5 @@ OPTIONS = _read_options()
 
 
 def list_consumed_options(module: str) -> set[str]:
-    """Return the names of the per-key options in the inventory variable ``keyops_keys`` that this module uses."""
+    """Return the names of the options that this module reads from each item of the inventory's list of private keys."""
     return {name for name, option in OPTIONS.items() if module in option.consumers}

@@ -71,22 +71,30 @@ class Guard(Protocol):
     """The interface of ``_archive.vault_guard.VaultGuard``."""
 
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
-        """Prepare to check that a host uses the right vault. ``call`` runs the task's module on that host."""
+        """Prepare to check that the task's vault (key archive) is the one in which ``host`` archived its keys.
+
+        ``call`` runs the task's module on that host. ``inventory`` has the ``-i`` values for commands in error
+        messages.
+        """
 
     def require_no_receipts(self, path: str) -> None:
-        """Raise an error if the host has receipts for archived keys, so that no new vault is created at ``path``."""
+        """Raise an error if receipt files on the host show that it has archived keys before.
+
+        Call this before creating a new vault (key archive) at ``path``, since the host's keys are then in another one.
+        """
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
-        """Have the next call to the host check that its receipts for archived keys match this vault.
+        """Make the next module run on the host check that the host archived its keys in this vault, not another.
 
         Returns:
             The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
 
     def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
-        """Run a step of the task's module on the host; the first call also checks that the vault is the right one.
+        """Run the named step of the task's module on the host, or the whole module for None, and return its reply.
 
-        ``relay`` is the step's input, ``predicting`` forces check mode, and ``changed`` overrides task options.
+        The first call also checks that the host archived its keys in the task's vault, not another. ``relay`` is the
+        step's input, ``predicting`` forces check mode, and ``changed`` overrides task options.
         """
 
 
@@ -202,9 +210,10 @@ class LifecycleAction(ModuleRunner):
         inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
-            """Run a step of the module on the host, with ``relay`` as its input.
+            """Run the task's module on the host and return its reply; ``step`` selects a part of its work.
 
-            ``predicting`` forces check mode, and ``changed`` overrides task options.
+            ``relay`` is the input for that part, ``predicting`` forces check mode, and ``changed`` overrides task
+            options.
             """
             with self._check_mode(predicting):
                 return self._call_host({**params, **changed, "policy": None}, step, relay)
@@ -360,7 +369,7 @@ class LifecycleAction(ModuleRunner):
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
-        """Append the result's important IDs to a file on the controller, because Ansible may mask them in output.
+        """Append the IDs that the task returns to a file on the controller, because Ansible may mask them in output.
 
         The class attribute ``recorded`` names these return values. The result is returned with the file's path added.
         """
@@ -374,7 +383,7 @@ class LifecycleAction(ModuleRunner):
         return result
 
     def _finish(self, result: TaskResult) -> TaskResult:
-        """Return the final result: without internal members, with masked options, and with all warnings."""
+        """Return the task's result for the user: with secrets masked, warnings added, and internal data removed."""
         if self.recorded:
             result = self._record_ids(result)
         internal = {"relay", "digest"}.difference(self.recorded)

@@ -59,8 +59,8 @@ def require(runs_on: str, run: Run) -> None:
     """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``.
 
     Args:
-        runs_on: What the playbook needs: ``controller``, ``hosts`` (the pattern ``keyops_hosts``),
-            ``controller_and_hosts``, ``host`` (the variable ``keyops_host``), or ``former_host`` (the same, but it may
+        runs_on: What the playbook needs: ``controller``, ``hosts`` (those that match the user's pattern),
+            ``controller_and_hosts``, ``host`` (the one that the user names), or ``former_host`` (the same, but it may
             have left the inventory).
     """
     if runs_on == "controller":
@@ -76,13 +76,16 @@ def require(runs_on: str, run: Run) -> None:
 
 
 def _require_controller(run: Run) -> None:
-    """Raise InventoryMistake if the limit excludes localhost."""
+    """Raise InventoryMistake if the playbook run's ``--limit`` excludes localhost."""
     if _excludes_controller(run):
         raise _build_error(run, _ON_CONTROLLER, _suggest_limit(run, _CONTROLLER))
 
 
 def _require_controller_and_hosts(run: Run) -> None:
-    """Raise InventoryMistake unless keyops_hosts matches a host and the limit includes localhost."""
+    """Raise InventoryMistake unless the playbook has a target host and ``--limit`` includes localhost.
+
+    The user selects the target hosts with a host pattern in the variable ``keyops_hosts``.
+    """
     host_patterns.require_match(_read_pattern(run), run.groups, run.loader)
     if _excludes_controller(run):
         # No other limit is suggested: the playbook fails at its end while any host has not been searched.
@@ -90,9 +93,10 @@ def _require_controller_and_hosts(run: Run) -> None:
 
 
 def _require_hosts(run: Run) -> None:
-    """Raise InventoryMistake unless the pattern ``keyops_hosts`` matches a host within ``--limit``.
+    """Raise InventoryMistake unless ``--limit`` includes one of the playbook's target hosts.
 
-    If any matching host has the variables that the playbook works on, such a host must be within the limit.
+    The user selects them with a host pattern in the variable ``keyops_hosts``. If any of them defines the playbook's
+    input variables (``run.variables``), such a host must be within the limit.
     """
     pattern = _read_pattern(run)
     host_patterns.require_match(pattern, run.groups, run.loader)
@@ -111,7 +115,10 @@ def _require_hosts(run: Run) -> None:
 
 
 def _require_host(run: Run) -> None:
-    """Raise InventoryMistake unless keyops_host names an inventory host within the limit."""
+    """Raise InventoryMistake unless the playbook's single target host is in the inventory and within ``--limit``.
+
+    The user names that host in the variable ``keyops_host``.
+    """
     host = run.keyops_host
     if host is None and run.inventory_keyops_host is None:
         raise InventoryMistake(f"keyops_host is missing. {_NAME_HOST}")
@@ -125,7 +132,11 @@ def _require_host(run: Run) -> None:
 
 
 def _require_former_host(run: Run) -> None:
-    """Require the host that keyops_host names, or only the controller if that host has left the inventory."""
+    """Raise InventoryMistake if ``--limit`` excludes the playbook's single target host.
+
+    The user names that host in the variable ``keyops_host``. If it is not in the inventory, the limit must include
+    localhost instead.
+    """
     if run.keyops_host in run.groups["all"]:
         _require_host(run)
     else:
@@ -133,7 +144,10 @@ def _require_former_host(run: Run) -> None:
 
 
 def _read_pattern(run: Run) -> str:
-    """Return the variable ``keyops_hosts``, which may be a list or unset, as one Ansible host pattern."""
+    """Return the Ansible host pattern with which the user selects the playbook's target hosts.
+
+    It comes from the variable ``keyops_hosts``. A list is joined with commas, and a default applies if it is unset.
+    """
     if run.keyops_hosts is None:
         return _DEFAULT_PATTERN
     if isinstance(run.keyops_hosts, (list, tuple)):
@@ -157,7 +171,7 @@ def _excludes_controller(run: Run) -> bool:
 
 
 def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
-    """Return the first of these hosts that has all the variables that the playbook works on, or None."""
+    """Return the first of these hosts that defines all the playbook's input variables (``run.variables``), or None."""
     for name in names:
         if set(run.variables).issubset(run.list_variables(name)):
             return name
@@ -165,7 +179,7 @@ def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
 
 
 def _suggest_limit(run: Run, missing: str) -> str | None:
-    """Return a ``--limit`` value for the present hosts plus the host ``missing``, or None if it would be too long."""
+    """Return the run's ``--limit`` value extended by the host ``missing``, or None if it would be too long."""
     parts = split_host_pattern(run.limit)
     # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
     if not any(part.startswith(("!", "&", "@")) for part in parts):
@@ -176,7 +190,7 @@ def _suggest_limit(run: Run, missing: str) -> str | None:
 
 
 def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMistake:
-    """Return the error for a limit that excludes required hosts, with the suggested limit as a remedy."""
+    """Return the error that ``--limit`` omits the hosts described by ``excluded``; ``suggestion`` is a better limit."""
     remedy = "Run the playbook without --limit"
     if suggestion:
         remedy += f", or with --limit {shlex.quote(suggestion)}"

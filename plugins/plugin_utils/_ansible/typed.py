@@ -63,13 +63,13 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
 
 
 def require_keys(keys: object) -> None:
-    """Raise OptionError unless the value is a list of dictionaries, like ``keyops_keys``."""
+    """Raise OptionError unless the value is a list of dictionaries, each meant to hold one private key's options."""
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
 
 
 def normalize_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Return an item of ``keyops_keys`` with its usage, algorithm, state and archive options normalized.
+    """Return a key's inventory settings with ``usage``, ``algorithm``, ``state`` and ``archive`` spelled canonically.
 
     Raises:
         OptionError: One of them is ambiguous or invalid.
@@ -80,7 +80,10 @@ def normalize_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
 
 
 def is_archived(item: DeclaredKey) -> bool:
-    """Return whether a normalized item of ``keyops_keys`` declares a key that must be archived."""
+    """Return whether a private key's inventory settings require it to be archived for later recovery.
+
+    They do for an encryption key with ``state: present``, unless ``archive`` is ``never``.
+    """
     return (
         item.get("usage") in usage_attribute.NONSIGNING
         and item.get("state", "present") == "present"
@@ -91,7 +94,11 @@ def is_archived(item: DeclaredKey) -> bool:
 def _read_suboptions(
     spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Problems
 ) -> dict[str, Any]:
-    """Normalize a dictionary of options. Unknown ones are kept for Ansible's validator to report."""
+    """Return task options with each value converted from the user's spelling to the one that ``spec`` expects.
+
+    Unknown options are kept for Ansible's validator to report. Errors and warnings are added to ``problems``, with
+    ``prefix`` before the option's name.
+    """
     normalized = dict(options)
     for name, value in options.items():
         if name in spec:
@@ -100,7 +107,10 @@ def _read_suboptions(
 
 
 def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
-    """Normalize one option's value, item by item if it is a list. Secrets are left unchanged."""
+    """Convert a task option's value from the user's spelling to the one that its argument spec expects.
+
+    A list is converted item by item, and secrets are left unchanged. Errors and warnings are added to ``problems``.
+    """
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":
@@ -118,7 +128,10 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problem
 
 
 def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
-    """Normalize a value that is not a list: a dictionary of suboptions, or a scalar."""
+    """Convert a scalar option or a dictionary of suboptions from the user's spelling to the argument spec's.
+
+    Errors and warnings are added to ``problems``, under the option's ``name``.
+    """
     if "options" in option and isinstance(value, Mapping):
         return _read_suboptions(option["options"], value, f"{name}.", problems)
     return _try_reading(typed_values.read_single, option, value, name, problems)

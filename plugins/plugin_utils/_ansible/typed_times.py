@@ -39,11 +39,11 @@ _MAX_AMBIGUOUS_MINUTES = 12
 
 
 def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
-    """Return a period in its canonical form, such as ``24h``.
+    """Convert a duration as the user typed it (``24 hours``) to its canonical form (``24h``), or raise OptionError.
 
     Args:
         name: The option's full name, for messages.
-        option_name: Its last component, which selects the option's special rules.
+        option_name: Its last component, which determines whether an empty value or the unit ``m`` is accepted.
     """
     remedy = f"specify a number followed by {times.UNITS}, like 24h or 30d"
     if not text.strip():
@@ -110,7 +110,10 @@ def read_timestamp(text: str, name: str) -> str:
 
 
 def read_server_ttls(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
-    """Return a vault server's settings with each TTL, such as ``token_ttl``, in the server's units."""
+    """Return OpenBao settings with each TTL string, such as ``token_ttl``, converted to the units s, m, h or d.
+
+    ``name`` is the option that holds the settings, for messages.
+    """
     settings = dict(data)
     for member, value in data.items():
         if member.endswith("ttl") and isinstance(value, str):

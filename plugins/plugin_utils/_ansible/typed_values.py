@@ -84,7 +84,7 @@ def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Wa
 
 
 def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
-    """Normalize one value of the option ``name`` according to its argument spec; any type except a list.
+    """Convert one non-list value of the option ``name`` from the user's spelling to the argument spec's.
 
     Raise OptionError for an ambiguous value, and call ``warn`` for one that may not mean what the user intended.
     """
@@ -181,7 +181,7 @@ def _read_mode(value: int, name: str) -> str:
 
 
 def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_times.Warn) -> str:
-    """Normalize or reject the value of a string or path option, by the rules for that option.
+    """Return a string or path option's value in its canonical spelling, or raise OptionError if it is invalid.
 
     ``short_name``, the last component of the option's full ``name``, selects the rules: for example, those for periods,
     timestamps or hexadecimal IDs. ``kind`` is ``str`` or ``path``.
@@ -214,7 +214,10 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
 
 
 def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
-    """Check a distinguished name for stray spaces and unquoted numbers; subjects.py parses it."""
+    """Return the distinguished name in the option ``name`` unchanged, after checking it for typing mistakes.
+
+    Raise OptionError for leading or trailing whitespace, and call ``warn`` if YAML may have changed an unquoted number.
+    """
     parts = value if isinstance(value, Mapping) else {"": value}
     for attribute, texts in parts.items():
         full_name = f"{name}.{attribute}" if attribute else name
@@ -243,7 +246,10 @@ def _describe_whitespace(text: str) -> str:
 
 
 def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
-    """Return a key owner's name unchanged, since keys may be archived under it; warn if it resembles another name."""
+    """Return a key owner's name unchanged; warn of surrounding whitespace or decomposed Unicode accents in it.
+
+    It is not corrected, because keys may already be archived under that exact name. ``name`` is the option's name.
+    """
     if text != text.strip():
         warn(
             f"{name}: {quote_value(text)} {_describe_whitespace(text)}, so it is a different owner from "

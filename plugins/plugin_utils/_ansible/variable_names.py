@@ -47,7 +47,10 @@ def _is_registered(value: object) -> bool:
 
 
 def describe_unknown(name: str, hosts: str = "") -> str:
-    """Return the warning about an unknown variable, with the most similar known name."""
+    """Return the warning that this collection has no variable ``name``, suggesting the most similar known one.
+
+    ``hosts`` is optional text that says which hosts set the variable.
+    """
     nearest = find_nearest(name)
     remedy = f"did you mean {nearest}?" if nearest else "correct its name."
     subject = f"{name} ({hosts})" if hosts else name

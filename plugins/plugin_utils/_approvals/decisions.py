@@ -100,7 +100,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
 
 
 def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
-    """Read the recovery agents' votes for a proposal, such as to destroy archives, unverified, for ``count_votes``.
+    """Read the recovery agents' signed votes on a proposal, such as to destroy archived keys, without verifying them.
 
     Args:
         valid: By key ID, the revisions of the archive record. The votes of all agents that they name are read.

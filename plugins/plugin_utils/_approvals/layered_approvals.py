@@ -68,7 +68,7 @@ def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
 
 
 def decrypt_layers(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
-    """Remove the outer ML-KEM encryption from the secret shares in the agents' approvals to recover these keys.
+    """Remove the outer ML-KEM encryption from the secret shares that recovery agents released to recover these keys.
 
     Each key's data is returned with the decrypted contents added as ``inner``. They are still encrypted to the host.
 

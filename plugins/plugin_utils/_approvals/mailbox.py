@@ -77,7 +77,10 @@ def format_status_line(row: LetterFacts) -> str:
 
 
 def read_last_round(vault: Vault) -> list[SentLetter]:
-    """Return the letters (task requests to recovery agents) that the last run of the playbook ``agents`` left open."""
+    """Return the messages that currently ask recovery agents to do a task, each with the agent's reply if any.
+
+    These are the ones that the playbook ``agents`` listed as open when it last ran.
+    """
     _number, letter_ids = _read_latest_letter_list(vault)
     sent_letters = []
     for letter_id in letter_ids:

@@ -87,6 +87,7 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], directory
 
 
 def _collect_agent_names(revisions: Iterable[Record]) -> set[str]:
+    """Return the names of all recovery agents in these records of archived keys."""
     return {agent.name for agent in records.list_agents(revisions)}
 
 
@@ -115,7 +116,7 @@ def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[
 
 
 def _require_absolute(directory: str) -> None:
-    """Raise OptionError unless the option ``agent_files`` is an absolute path."""
+    """Raise OptionError unless the directory for files exchanged with recovery agents is an absolute path."""
     if not os.path.isabs(directory):
         raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
 

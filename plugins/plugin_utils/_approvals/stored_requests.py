@@ -51,9 +51,10 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
 def require_eligible_requester(
     vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None
 ) -> None:
-    """Refuse a recovery request if its host is out of service or was rebuilt since, or if a banned key signed it.
+    """Raise an error if a signed key recovery request (``envelope``) comes from a host or key that is not trusted.
 
-    A missing or malformed request is ignored, because other code verifies the request.
+    That is so if the host was taken out of service or rebuilt after the request, or if the signing key was reported as
+    compromised. A missing or malformed request is ignored, because other code verifies the request.
 
     Args:
         state: The state of the request's host, if the caller has already required the host to be in service.
@@ -75,7 +76,10 @@ def require_eligible_requester(
 
 
 def _explain_missing(vault: Vault) -> str:
-    """Explain why a recovery request was not found. If the vault is an agent's request file, name the one it has."""
+    """Return a message that explains why a key recovery request was not found in the vault.
+
+    A recovery agent may use a file with a single request in place of the vault. The message then names that request.
+    """
     if not vault.address.startswith("request_file "):
         return "the vault has no such request"
     names = [path.split("/")[1] for path in vault.list("requests/")]

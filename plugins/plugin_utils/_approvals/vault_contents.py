@@ -213,10 +213,11 @@ def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) 
 
 
 def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dict[str, str]:
-    """Return one key's encrypted shares for all agents with this name or ID, as far as this credential may read them.
+    """Return a recovery agent's encrypted secret shares of one key, in base64 by digest, skipping forbidden ones.
 
-    The same name may belong to another agent in another group, or to this agent's previous certificate. A vault server
-    lets each agent ID read only its own shares.
+    ``revisions`` are the key's archive records, and ``agent_name`` is a name or an ID. The same name may belong to
+    another agent in another group, or to this agent's previous certificate. A vault server lets each agent ID read only
+    its own shares.
 
     Raises:
         VaultForbidden: There are shares, but none of them may be read.
@@ -248,7 +249,10 @@ def _fetch_by_digest(vault: Vault, object_paths: list[str]) -> dict[str, str]:
 
 
 def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) -> dict[str, dict[str, list[str]]]:
-    """Return a recovery request's approvals in base64, by key ID and agent ID, oldest first, with one bulk read."""
+    """Return a recovery request's approvals in base64, by key ID and agent ID, oldest first, with one bulk read.
+
+    ``agents`` has, by key ID, the IDs of the recovery agents whose approvals are read.
+    """
     ids_by_path = {}
     for key_id, agent_ids in agents.items():
         for agent_id in agent_ids:

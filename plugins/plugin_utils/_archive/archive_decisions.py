@@ -121,11 +121,12 @@ class ArchiveDecision:
 
     @property
     def key_id(self) -> str:
+        """The ID of the key that this decision is about: the SHA-256 digest of its public key."""
         return str(self.row["key_id"])
 
     @property
     def facts(self) -> ExistingKeyFacts:
-        """The key's ID, algorithm, container and public key, as the host reported them. The key must exist."""
+        """The key's ID, algorithm, storage format and public key, as the host reported them. The key must exist."""
         return cast(ExistingKeyFacts, self.row)
 
 
@@ -136,7 +137,7 @@ def decide(
     spec: ArchiveSpec,
     owners: Mapping[str, str] | None = None,
 ) -> list[ArchiveDecision]:
-    """Decide for each key whether it is lost, may not be archived, is already archived, or must be archived now.
+    """Decide for each key whether it is missing, may not be archived, is already archived, or must be archived now.
 
     Args:
         rows: The host's report on each key. The result has the same order.
@@ -161,9 +162,10 @@ def _decide_for_key(
     vault_facts: KeysInVault,
     spec: ArchiveSpec,
 ) -> ArchiveDecision:
-    """Decide whether one key is lost, may not be archived, is already archived, or must be archived now.
+    """Decide whether one key is missing, may not be archived, is already archived, or must be archived now.
 
-    ``row`` is the host's report on the key, and ``index`` is the key's position in the option ``keys``.
+    ``row`` is the host's report on the key, and ``index`` is the key's position in the option ``keys``. ``spec`` has
+    the owner, recovery groups and policy that its archive must match.
     """
     key_id = row["key_id"]
     if row["lost"]:  # 1
@@ -189,8 +191,8 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
     """Compare a key that may be archived with its existing archives, and decide what remains to be done.
 
     Either an archive matches, or its record only needs new certificates, or the key must be encrypted and archived
-    anew. The last case is refused if the key's token no longer wraps it, or if the transfer of secret shares to one of
-    the new recovery agents was declined.
+    anew. The last case is refused if the key's PKCS#11 token no longer wraps it, or if one of the new recovery agents
+    was to take over the secret shares of a departing agent, and that transfer was declined.
     """
     row = desired.row
     archives = vault_facts.list_intact(desired.key_id)
@@ -250,8 +252,9 @@ def list_to_seal(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
 def list_to_register(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault) -> list[ArchiveDecision]:
     """Return the keys that were refused because they sign, and must be added to the vault's list of signing keys.
 
-    Each key is returned once. An archived key is left out: it raises an alarm, and forged evidence must not block its
-    recovery. So is a key of a type that can only sign, which is refused everywhere without that list.
+    Each key is returned once. Keys in that list can never be archived. An already archived key is left out, because
+    forged evidence of signing must not block its recovery; it is only reported. A key whose algorithm can only sign is
+    also left out, because it is always refused anyway.
     """
     first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
@@ -295,7 +298,8 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
 def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> ArchiveDecision:
     """Add advice to the refusal to archive a key, if the vault already has an archive of that key.
 
-    If the key was refused because it signs, the returned decision is also flagged as an alarm.
+    If the key was refused because it signs, the returned decision also has ``is_alarm`` set, because a signing key must
+    never be recoverable.
     """
     refusal = decision.refusal
     if refusal is None or not decision.row["key_id"] or not vault_facts.list_valid(decision.key_id):
@@ -352,10 +356,10 @@ def _list_differences(archive: Record, desired: ArchiveDecision, spec: ArchiveSp
 
 
 def _normalize_groups(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
-    """Return a sorted form of recovery groups, in which those of a record and of the options can be compared.
+    """Return recovery groups as sorted (name, threshold, agents) tuples, to compare stored with configured groups.
 
     Args:
-        wrapping: The wrapping mechanism of a key from a token. Only for such a key do wrapping certificates matter.
+        wrapping: The key's PKCS#11 wrapping mechanism, if any. Only then are agents' wrapping certificates compared.
     """
     normalized: list[tuple[object, ...]] = []
     for group in groups:

@@ -78,7 +78,10 @@ def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -
 
 
 def _get_reported_state(decision: ArchiveDecision) -> str:
-    """Return a key's ``state`` in the result of key_archive: ``archived``, ``refused``, ``lost`` or ``unknown``."""
+    """Return a key's ``state`` in the result of key_archive: ``archived``, ``refused``, ``lost`` or ``unknown``.
+
+    ``lost`` means missing from the host. ``unknown`` is for a key in check mode that has no usage yet.
+    """
     if decision.state != "seal":
         return decision.state
     # In check mode, a key that does not exist yet and has no declared usage may still be refused.

@@ -37,7 +37,10 @@ class ConfirmedArchives:
     revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
     def is_confirmed(self, key_id: str, sealed_key: str | None) -> bool:
-        """Return whether a key's archive could be recovered. ``sealed_key`` is the digest of the encrypted key."""
+        """Return whether an archived key was found to be intact and recoverable.
+
+        ``sealed_key`` is the digest of the encrypted private key in question. With None, the result is False.
+        """
         return (key_id, sealed_key) in self.revisions
 
 
@@ -67,7 +70,7 @@ def read(
 
 
 def find_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
-    """Return the key ID and the encrypted key's digest for each of these archive records that could be recovered."""
+    """Return (key ID, digest of the encrypted key) for each given archive record that is intact and recoverable."""
     return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
 
 

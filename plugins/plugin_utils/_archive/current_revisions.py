@@ -32,7 +32,8 @@ _KEYS_PER_BATCH = 256
 def read_current(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
     """Return, by key ID, the valid revisions of each key's archive record whose recovery agents are still in charge.
 
-    A revision is left out if its agents handed their secret shares to successors, or if it was retired with its shares.
+    A revision is left out if its agents handed their secret shares to successors, or if its shares were deliberately
+    destroyed.
     """
     _valid, current = read_valid_and_current(vault, key_ids)
     return current
@@ -41,8 +42,8 @@ def read_current(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]
 def read_valid_and_current(vault: Vault, key_ids: Iterable[str]) -> tuple[ValidRevisions, ValidRevisions]:
     """Return, by key ID, all valid revisions of each key's archive record, and separately the current ones.
 
-    A revision is not current if its agents handed their secret shares to successors, or if it was retired with its
-    shares.
+    A revision is not current if its agents handed their secret shares to successors, or if its shares were deliberately
+    destroyed.
     """
     valid = records.read_valid(vault, key_ids)
     superseded = find_superseded(vault, valid)
@@ -52,8 +53,8 @@ def read_valid_and_current(vault: Vault, key_ids: Iterable[str]) -> tuple[ValidR
 def iterate_valid_and_current(vault: Vault) -> Iterator[tuple[ValidRevisions, ValidRevisions]]:
     """Yield, for one batch of keys at a time, all valid revisions of their archive records and then the current ones.
 
-    A revision is not current if its recovery agents handed their secret shares to successors, if it was retired with
-    its shares, or if its archive was destroyed.
+    A revision is not current if its recovery agents handed their secret shares to successors, or if its shares or the
+    whole archived key were deliberately destroyed.
     """
     listing = records.list_objects(vault)
     statements: dict[successions.StatementKey, list[bytes]] = {}
@@ -80,7 +81,8 @@ def find_superseded(
 ) -> dict[str, frozenset[int]]:
     """Return, by key ID, the numbers of the archive record revisions that are obsolete.
 
-    A revision is obsolete if its agents handed their secret shares to successors, or if it was retired with its shares.
+    A revision is obsolete if its recovery agents handed their secret shares to successors, or if its shares were
+    deliberately destroyed.
 
     Args:
         valid: By key ID, the valid revisions of the archive record.

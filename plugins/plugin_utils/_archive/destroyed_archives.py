@@ -82,7 +82,7 @@ def read_decision_ids(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def require_none(destroyed: Iterable[str]) -> None:
-    """Raise DestroyedRefused if there is any key ID in ``destroyed``."""
+    """Raise DestroyedRefused unless ``destroyed``, the IDs of keys whose archived copy was destroyed, is empty."""
     key_ids = sorted(destroyed)
     if key_ids:
         raise DestroyedRefused(f"key {key_ids[0]}: {EXPLANATION} ({len(key_ids)} such keys)")

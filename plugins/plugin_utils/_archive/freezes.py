@@ -63,9 +63,10 @@ class FrozenKey:
 
 
 def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ()) -> Freeze:
-    """Store and return a freeze, which blocks the recovery of a key.
+    """Block the recovery of an archived key, and return the record of that block (a freeze) in the vault.
 
-    The same reason and evidence are not stored twice, so a key that was unfrozen stays unfrozen.
+    ``evidence`` has texts that show that the key signs. The same reason and evidence are not stored twice, so a block
+    that was lifted stays lifted.
     """
     new_freeze = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.format_time(times.now()))
     contents = read_contents(vault, [key_id])[key_id]
@@ -83,7 +84,10 @@ def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ())
 
 
 def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Return, by key ID, the evidence of signing in all freezes (blocks on the key's recovery), even lifted ones."""
+    """Return, by key ID, the stored evidence for which each archived key's recovery was ever blocked (frozen).
+
+    The evidence shows that the key is used for signing. Blocks that have been lifted are included.
+    """
     evidence: dict[str, list[str]] = {}
     for key_id, contents in read_contents(vault, key_ids).items():
         evidence[key_id] = []
@@ -243,7 +247,7 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
 
     Args:
         poll: The recovery agents' votes to unblock (unfreeze) the key. The quorum of one recovery group suffices.
-        superseded: The numbers of the revisions that were handed to successors or retired.
+        superseded: The numbers of the revisions whose secret shares were handed to successors or destroyed.
     """
     approved = set()
     for revision in valid:
@@ -263,9 +267,9 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
 
 
 def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
-    """Record an alarm for keys that are both archived and registered as signing keys, and fail.
+    """Log and store a security alert that these archived keys are also in the vault's list of signing keys, and fail.
 
-    A key's recovery is also blocked (frozen) if its registration has a valid proof of possession.
+    A key's recovery is also blocked (frozen) if its entry in that list has a valid proof of possession.
 
     Raises:
         SigningRegisterRefused: Always.

@@ -20,10 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def list_event_keys(
     vault: Vault, host: str, keys: Sequence[tuple[str, str]], revisions_by_key: RevisionsByKey | None = None
 ) -> list[tuple[str, str]]:
-    """Return the pairs of key ID and text for a log event, with "the host says:" before texts about others' keys.
+    """Return a host's (key ID, text) pairs for the event log, marking texts about other hosts' keys as unverified.
 
-    A key is the host's own if the host has archived it or registered it as a signing key. The order of ``keys`` is
-    kept.
+    Such a text gets the prefix "the host says:". A key is the host's own if the host has archived it or registered it
+    as a signing key. The order of ``keys`` is kept.
     """
     key_ids = [key_id for key_id, _text in keys]
     own_key_ids = find_keys_of_host(vault, host, key_ids, revisions_by_key)

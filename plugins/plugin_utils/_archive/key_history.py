@@ -66,10 +66,10 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
 
 
 def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:
-    """Return the record revisions of the keys that the option ``keys`` or ``key_owner`` selects.
+    """Return, by key ID, all revisions of the archive records of the keys in ``key_ids``, or of all an owner's keys.
 
     Raises:
-        OptionError: Both options are given, or neither.
+        OptionError: Both ``key_ids`` and ``key_owner`` are given, or neither.
         ObjectNotFound: A key or the owner is not in the vault.
     """
     if bool(key_ids) == bool(key_owner):

@@ -69,14 +69,14 @@ def find_expected_by_host(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyId
 
 
 def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: Mapping[str, str]) -> None:
-    """Record in the vault which key is expected at each location of a host. Only changes are written.
+    """Record in the vault which key is expected at each path or PKCS#11 URI of a host. Only changes are written.
 
     Args:
         keys: The key IDs by location. An empty ID means that no key is expected.
-        previous: The result of ``find_expected``.
+        previous: The key IDs by location that the vault has so far.
 
     Raises:
-        VaultForbidden: The credential may not write location notes.
+        VaultForbidden: The credential may not write this information.
     """
     changes = {}
     for location, key_id in keys.items():
@@ -90,7 +90,10 @@ def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: M
 
 
 def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
-    """Derive each host's expected keys from the newest archive records, omitting keys that were removed on purpose."""
+    """Return, by host and by path or PKCS#11 URI, the ID of the key that was most recently archived from there.
+
+    PKCS#12 files, and keys that were removed from the host on purpose, are omitted.
+    """
     latest: dict[tuple[str, str], Record] = {}
     for revision in records.iterate_all_valid(vault):
         if reference.is_pkcs12(revision.place):  # a PKCS#12 file is only a copy

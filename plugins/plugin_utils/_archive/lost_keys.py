@@ -103,11 +103,12 @@ def read_expected_by_receipts(reply: AnyHostReply) -> dict[str, str]:
 
 
 def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
-    """Work out where previously archived keys belong if the host's receipts for them (version 1) name no location.
+    """Return the IDs of a host's archived keys by path or PKCS#11 URI, where the host only knows their IDs.
 
-    Return their key IDs by the path or PKCS#11 URI of the matching item of ``keys``. The vault has the location under
+    A host keeps a receipt file for each key that it has archived, but receipts of format version 1 name no location.
+    ``reply`` lists such receipts, and they are matched to the task's keys (``items``). The vault has the location under
     the name of the host that archived the key. If this vault has no record of a key, any missing key of the same usage
-    may be the lost one.
+    may be the one that the receipt is for.
     """
     usages = _read_string_mapping(reply, "unlocated")
     with explain_malformed_reply("its receipts"):
@@ -205,10 +206,11 @@ def require_none(
 
 
 def format_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
-    """Return the error message that names the lost keys and the command that requests their recovery.
+    """Return the error message that names the archived keys missing from a host, and the command to recover them.
 
     Args:
-        lost: The IDs of the lost keys, by key reference.
+        inventory: The values for the command's ``-i`` options.
+        lost: The IDs of the missing keys, by path or PKCS#11 URI.
     """
     revisions = _read_records(vault, lost.values())
     descriptions = []
@@ -231,7 +233,10 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
 
 
 def _format_remedy(has_vault: bool, host: str, command: str, revisions_by_key: ValidRevisions) -> str:
-    """Return advice on recovering lost keys, which depends on whether and from which host the vault has them."""
+    """Return advice on recovering archived keys that are missing from ``host``, including the shell ``command``.
+
+    The advice depends on whether the vault has records of them (``revisions_by_key``), and from which host.
+    """
     if not all(revisions_by_key.values()):
         cause = "this vault has no record of the key" if has_vault else "no vault is configured"
         return (
@@ -251,12 +256,12 @@ def _format_remedy(has_vault: bool, host: str, command: str, revisions_by_key: V
 
 
 def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
-    """Return the shell command that requests the recovery of a host's lost keys.
+    """Return the ansible-playbook command that requests the recovery of archived keys that are missing from a host.
 
     Args:
         inventory: The values for ``-i``.
         host: The host's inventory name.
-        keys: The key references of the lost keys.
+        keys: The paths or PKCS#11 URIs of the missing keys.
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.

@@ -129,7 +129,7 @@ def _validate_record(new_record: Record) -> Record:
 
 
 def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
-    """Return the ID, algorithm, DER public key, usage and container that the host reported for a key to archive."""
+    """Return the ID, algorithm, DER public key, usage and storage format that a host reported for a key to archive."""
     facts = decision.facts
     public_key = canonical.decode_base64(facts["public_key"])
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])

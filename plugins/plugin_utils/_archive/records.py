@@ -51,7 +51,7 @@ class RecordProblem:
 
     @property
     def warning(self) -> str:
-        """The warning that this invalid record was skipped."""
+        """The text of the warning that this invalid record of an archived key was skipped."""
         return f"{self.path} was skipped, because it is not a valid record: {self.text}"
 
 
@@ -119,7 +119,10 @@ def read_listed_revisions(
 
 
 def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]], option: str) -> None:
-    """Raise ObjectNotFound, suggesting the nearest key ID, if one of these keys has no archive record."""
+    """Raise ObjectNotFound, suggesting the nearest key ID, if one of these keys has no archive record.
+
+    ``option`` names the task option that gave the key IDs, for the message.
+    """
     for key_id, series in revisions_by_key.items():
         if not any(series):
             suggestion = suggest_stored(vault, "records/", key_id)
@@ -130,7 +133,7 @@ def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[Revision
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:
-    """Yield the ID of every key that has objects below ``records/``, with their paths, sorted by key ID.
+    """Yield the ID of each key that has archive records, with their paths in the vault, sorted by key ID.
 
     Args:
         after: Only keys that sort after this key ID are listed.
@@ -171,7 +174,7 @@ def add_many(vault: Vault, new_records: Sequence[Record]) -> dict[str, Record]:
 
 
 def _encode_with_number(revision: Record, number: int) -> bytes:
-    """Serialize a record with this revision number."""
+    """Serialize the record of an archived key, with its revision number set to ``number``."""
     return record.dump(replace(revision, number=number))
 
 

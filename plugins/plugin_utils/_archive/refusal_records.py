@@ -24,7 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def log_refusals(vault: Vault, log: TaskLog, refused: Sequence[ArchiveDecision], detail: str) -> None:
     """Write the keys that may not be archived to the event log, with ``detail`` as the events' text.
 
-    Keys that sign although they are already archived get a separate alarm event, and an alarm is stored for each.
+    Signing keys that are already archived are a security problem, so they are logged in a separate ``alarm`` event and
+    flagged in the vault.
     """
     alarm_entries = []
     refusal_entries = []

@@ -133,6 +133,7 @@ def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:
 
 
 def _get_key_id(entry_path: str) -> str:
+    """Return the key ID from the vault path of an entry in the list of signing keys."""
     return entry_path.split("/")[1]
 
 

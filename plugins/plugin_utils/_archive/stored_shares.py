@@ -113,7 +113,7 @@ def _map_layered_to_plain(object_paths: Iterable[str]) -> dict[str, str]:
 def read_recipients(
     options: Sequence[GroupOption], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
 ) -> tuple[dict[str, KemRecipient], list[str]]:
-    """Parse each agent's ``post_quantum_certificate``, and return the ML-KEM recipients by agent ID, and warnings.
+    """Parse each recovery agent's ML-KEM certificate, and return the recipients by agent ID, and warnings.
 
     If the cryptography library on this machine is too old, there are no recipients, and a warning explains that. A play
     thus keeps working when an agent gets a post-quantum key. A policy can require the post-quantum layer.
@@ -121,6 +121,7 @@ def read_recipients(
     Args:
         options: The option ``recovery_groups`` as the user wrote it.
         groups: The same groups, parsed.
+        now: The time at which the certificates must be valid, or None to skip that check.
 
     Raises:
         RecoveryGroupError: A certificate is unsuitable, or two agents of a group have the same key.
@@ -187,6 +188,7 @@ def read_recipient(
 
     Args:
         where: The option's name, for error messages.
+        now: The time at which the certificate must be valid, or None to skip that check.
         signing_certificate: The DER signing certificate of the recovery agent who must own the ML-KEM certificate.
 
     Raises:

@@ -65,10 +65,10 @@ class VaultGuard:
             raise self._explain_mismatch(f"there is no vault at {path}")
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
-        """Arrange for the next call to the host to compare this vault with the host's archive receipts.
+        """Make the next module run on the host check that the host archived its keys in this vault, not another.
 
         Returns:
-            The keys that the vault expects on the host, for ``ControllerTask.expected``.
+            The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
         expected = location_notes.find_expected(vault, self._host)
         self._unchecked_vault = vault
@@ -179,9 +179,10 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
 
 
 def _read_heads(reply: AnyHostReply) -> list[Head]:
-    """Return the log events (number and digest) in the host's archive receipts, if it could not match the vault.
+    """Return the log events (number and digest) that a host reports when it suspects that the vault is the wrong one.
 
-    The list is empty if the host found no mismatch, in which case it has already run any requested module step.
+    The host noted these events of the vault's log when it archived keys. The list is empty if the host found no
+    mismatch, in which case it has already run any requested module step.
     """
     if not isinstance(reply.relay, dict):
         return []

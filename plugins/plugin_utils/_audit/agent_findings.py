@@ -98,9 +98,9 @@ def find_agent_problems(
 def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
     """Return one list per recovery group, with an entry (``Route``) for each archived key that it can recover.
 
-    If a key's archive record has several revisions with the group, the entry is for the best one. Groups count as the
-    same if they have the same name, threshold and agents. A key that no group can recover is left out, because it gets
-    a separate audit finding.
+    If a key's archive record has several revisions with the group, the entry is for the one that is best for recovery.
+    Groups count as the same if they have the same name, threshold and agents. A key that no group can recover is left
+    out, because it gets a separate audit finding.
     """
     routes_by_group: dict[tuple[str, int, str], list[Route]] = {}
     for assessment in vault.survey.keys.values():
@@ -193,7 +193,10 @@ def _build_missing_proofs_finding(route: Route) -> Finding:
 
 
 def _build_no_quorum_finding(routes: Sequence[Route], valid_count: int) -> Finding:
-    """Build the finding for a recovery group in which fewer agents have valid certificates than a quorum requires."""
+    """Build the audit finding for a recovery group in which too few agents (``valid_count``) have valid certificates.
+
+    ``routes`` has an entry for each archived key that depends on the group.
+    """
     group = routes[0].group
     agent_names = ", ".join(agent.name for agent in group.agents)
     examples = ", ".join(f"{route.revision.host}:{route.revision.place}" for route in routes[:5])

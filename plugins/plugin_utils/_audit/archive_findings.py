@@ -106,8 +106,8 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
 def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
     """Yield an audit finding for each outdated escrow deposit (a copy of the archive that a third party keeps).
 
-    The last confirmed deposit of a recovery group is outdated if it lacks revisions of archive records, or if the
-    group's current agents cannot use it.
+    Only the last confirmed copy for each recovery group is checked. It is outdated if it lacks revisions of archive
+    records, or if the group's current agents cannot use it.
     """
     for deposit in vault.survey.deposits:
         outdated = []
@@ -130,7 +130,7 @@ def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
 
 
 def find_unrecoverable(vault: ObservedVault) -> Iterator[Finding]:
-    """Yield an audit finding for each archived key for which the current recovery agents have no quorum.
+    """Yield an audit finding for each archived key that cannot be recovered because too few recovery agents remain.
 
     Keys that are approved for destruction are included. Damaged archives, and keys whose recovery is blocked (frozen),
     have separate findings.

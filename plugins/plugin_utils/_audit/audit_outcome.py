@@ -369,7 +369,7 @@ def _list_repairs(
 ) -> dict[str, list[protocol.Repair]]:
     """Return, by host, the safe fixes for wrong permissions of key files, one per file.
 
-    A fix only removes bits from the mode, or sets an owner or group that ``keyops_keys`` or the policy names.
+    A fix only removes bits from the mode, or sets an owner or group that the inventory or the policy names.
     """
     affected = set()
     for finding in evaluation.findings:
@@ -418,7 +418,10 @@ def _plan_permission_changes(key: ObservedKey, mode: int, rules: Mapping[str, Ru
 
 
 def _choose_owner_or_group(declared: object, rule: Rule | None) -> str | None:
-    """Return the owner or group from ``keyops_keys``, else the only one that the policy rule allows, else None."""
+    """Return the owner or group that a key file should have, or None if that is not determined.
+
+    This is ``declared``, the value from the inventory, if set; or else the only value that the policy rule allows.
+    """
     if declared:
         return str(declared)
     if rule and len(rule.value) == 1 and rule.value[0]:

@@ -55,7 +55,11 @@ class Usage:
 
     @functools.cached_property  # Many keys share one instance.
     def is_dual(self) -> bool:
-        """Whether several usages are stated, or none is stated and certificates allow both signing and encryption."""
+        """Whether the key has conflicting purposes, such as both signing and encryption.
+
+        That is so if sources such as the inventory and the archive record name different usages, or if none names one
+        and the key's certificates allow both.
+        """
         if self.stated:
             names = set(self.stated.values())
             return CONFLICT in names or len(names) > 1
@@ -63,7 +67,11 @@ class Usage:
 
 
 def determine_usage(key: ObservedKey, vault: ObservedVault | None) -> Usage:
-    """Determine a key's usage from explicit statements, its certificates and its use for SSH."""
+    """Determine what a private key is used for, such as signing or key transport.
+
+    A usage that a source such as the inventory or the archive record names takes precedence over one that follows from
+    the key's certificates or its use for SSH.
+    """
     statements = []
     for source, name in _list_stated_usages(key, vault):
         if name is not None and name in _VALID_USAGES:

@@ -122,7 +122,7 @@ def find_certificates_without_key(
 
 
 def find_expiring_certificates(keys: Iterable[ObservedKey], audit_time: AuditTime) -> Iterator[Finding]:
-    """Yield a finding for each key in ``keyops_keys`` whose certificate has expired or expires soon."""
+    """Yield an audit finding for each key listed in the inventory whose certificate has expired or expires soon."""
     for key in keys:
         if not key.declared:
             continue
@@ -144,7 +144,7 @@ def find_expiring_certificates(keys: Iterable[ObservedKey], audit_time: AuditTim
 
 
 def _choose_certificate_in_use(key: ObservedKey) -> ObservedCertificate | None:
-    """Return the certificate that the key's item in ``keyops_keys`` names, or else the one that expires last."""
+    """Return the key's certificate that the inventory names, or else the one that expires last; None if it has none."""
     issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
     declared_path = key.declared.get("certificate")
     named = [certificate for certificate in issued if _is_stored_at(certificate, declared_path)]
@@ -222,7 +222,8 @@ def _check_expiry(certificate: ObservedCertificate, audit_time: AuditTime) -> tu
     """Check whether a certificate has expired or expires soon.
 
     Returns:
-        The verb for the finding's text and its severity (empty for the default), or None if there is no finding.
+        ``("expired", "high")``, ``("expires", "")``, or None if neither applies. The second item is the severity of the
+        audit finding; empty means the default.
     """
     not_after = parse_timestamp(certificate.not_after)
     if not_after is None or not_after > audit_time.now + audit_time.warning_period:
@@ -284,7 +285,10 @@ def find_unaudited_locations(hosts: Sequence[ObservedHost]) -> Iterator[Finding]
 
 
 def _list_exceeded_limits(not_looked_at: Iterable[str]) -> list[str]:
-    """Return the distinct search limit options that a host names as reasons for skipping files."""
+    """Return the names of the limit options that cut short a host's search for key files, without duplicates.
+
+    ``not_looked_at`` has the host's messages about what it skipped.
+    """
     limits = []
     for sentence in not_looked_at:
         for limit in _SEARCH_LIMIT.findall(sentence):
@@ -294,10 +298,11 @@ def _list_exceeded_limits(not_looked_at: Iterable[str]) -> list[str]:
 
 
 def _group_reasons_by_path(not_looked_at: Iterable[str]) -> dict[str, list[str]]:
-    """Return, by path, the reasons that a host gives for not searching it.
+    """Return, by path, the reasons that a host gives for skipping it in the search for key files.
 
-    The sentences have to be split here, because they are a released return value of private_key_info. Those about a
-    path have the form ``PATH: REASON``. Compare a reason only with a constant that the host side also uses.
+    ``not_looked_at`` has the host's messages. They have to be split here, because their format is a public return value
+    of the module private_key_info. Those about a path have the form ``PATH: REASON``. Compare a reason only with a
+    constant that the host side also uses.
     """
     reasons_by_path: dict[str, list[str]] = {}
     for sentence in not_looked_at:

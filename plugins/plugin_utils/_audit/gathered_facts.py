@@ -55,12 +55,12 @@ _PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[ObservedHost, ...]:
-    """Parse and sanitize each host's result of private_key_info, and return the hosts sorted by name.
+    """Parse and sanitize each host's result of the module private_key_info, and return the hosts sorted by name.
 
     Args:
         gathered: By inventory name, the result of private_key_info, which may be None or a failure. Rows that were
             spooled to disk are loaded for one host at a time.
-        declared: By inventory name, the host's ``keyops_keys``.
+        declared: By inventory name, the host's configured private keys (the variable ``keyops_keys``).
     """
     hosts = []
     for name in sorted(gathered):
@@ -123,7 +123,8 @@ def _identify_content(certificate: ObservedCertificate) -> tuple[object, ...]:
 def _load_host(name: str, result: Any, declared: Any) -> ObservedHost:
     """Parse one host's result of the module private_key_info, first loading any part that was moved to disk.
 
-    ``declared`` is the host's variable ``keyops_keys``. If the module failed, the returned host has only the reason.
+    ``declared`` is the inventory's list of private keys for the host. If the module failed, the returned host has only
+    the reason.
     """
     try:
         result = spool.take(result)
@@ -155,7 +156,7 @@ def explain_failure(result: Any) -> str | None:
 def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedHost:
     """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
 
-    ``declared`` is the host's variable ``keyops_keys``.
+    ``declared`` is the inventory's list of private keys for the host.
     """
     reader = host_rows.RowReader(result)
     certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))
@@ -205,7 +206,10 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
 
 
 def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKey]) -> tuple[ObservedReceipt, ...]:
-    """Return a host's receipts for archived keys, one per key ID: those ``listed``, then others from ``keys``."""
+    """Return a host's receipts (its local notes that a key was archived), one per key ID.
+
+    Those in ``listed`` come first, followed by any others that are attached to ``keys``.
+    """
     receipts = {receipt.key_id: receipt for receipt in listed}
     unlisted = {}
     for key in keys:
@@ -221,7 +225,7 @@ def _exists(row: protocol.Row) -> bool:
 
 
 def _read_absent_key(row: protocol.Row) -> str | None:
-    """Return the location of a key that does not exist, or None if the key exists."""
+    """Return the key's path or PKCS#11 URI if a host's report (``row``) says that it does not exist, or else None."""
     if _exists(row):
         return None
     return host_rows.read_text(row.get("key"))
@@ -278,7 +282,7 @@ def _read_key(
     certificates_by_key: Mapping[str, list[ObservedCertificate]],
     declared_by_path: Mapping[str, DeclaredKey],
 ) -> ObservedKey:
-    """Parse a host's report on one private key, and attach its certificates and its item in ``keyops_keys``."""
+    """Parse a host's report on one private key, and attach its certificates and its settings from the inventory."""
     path = host_rows.read_text(row.get("key")) or ""
     key_id = _read_digest(row.get("key_id"))
     location = path
@@ -356,7 +360,7 @@ def _allows_everything(token: object) -> bool:
 
 
 def _read_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Convert the values in an item of ``keyops_keys`` to the types that the modules use."""
+    """Return a private key's inventory settings in their canonical spelling, or unchanged if they are invalid."""
     try:
         return typed.normalize_declared_key(item)
     except OptionError:
@@ -365,7 +369,10 @@ def _read_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
 
 
 def _resolve_numeric_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
-    """Return an item of ``keyops_keys`` in which the key file's numeric UID and GID are replaced with their names."""
+    """Return a key's inventory settings with a numeric ``owner`` or ``group`` replaced by its name.
+
+    A number is replaced only if it is the key file's actual UID or GID in the host's report (``row``).
+    """
     names: dict[str, str | None] = {}
     if "owner" in item and str(item["owner"]) == str(row.get("uid")):
         names["owner"] = host_rows.read_text(row.get("owner"))

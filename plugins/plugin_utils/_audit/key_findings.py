@@ -155,7 +155,7 @@ def is_archived(key_id: str | None, vault: ObservedVault | None) -> bool | None:
 
 
 def read_declared_mode(key: ObservedKey) -> int | None:
-    """Return the file mode that ``keyops_keys`` specifies for a key.
+    """Return the file mode that the inventory specifies for a private key.
 
     Return None if there is none, or if the modules would reject it, such as 384 (0600 without quotes).
     """
@@ -166,12 +166,18 @@ def read_declared_mode(key: ObservedKey) -> int | None:
 
 
 def _build_finding(key: ObservedKey, kind: Kind, detail: str, subject: str = "", severity: str = "") -> Finding:
-    """Build a finding with the host, location and ID of this key."""
+    """Build an audit finding with the host, location and ID of this key.
+
+    ``subject`` distinguishes findings of the same kind for one key. An empty ``severity`` means the kind's default.
+    """
     return Finding(kind, key.host, key.location, key.key_id or "", detail, subject, severity)
 
 
 def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
-    """Check a key file's mode, owner and group against ``keyops_keys`` and the audit's defaults."""
+    """Yield audit findings if others may access a key file, or its owner or group is not the expected one.
+
+    The key's settings in the inventory and the policy take precedence over the audit's defaults.
+    """
     rules = context.policy.get_rules(usage.name) if context.policy else {}
 
     if key.mode is not None and key.mode & _OPEN_TO_OTHERS and "maximum_mode" not in rules:

@@ -54,12 +54,12 @@ class Response:
 def plan(
     evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: ObservedVault
 ) -> Response:
-    """Decide which alarms to raise for archived keys that sign, and for which of them to block (freeze) recovery.
+    """Decide which archived keys to report as being used for signing, and for which to block (freeze) recovery.
 
-    A key is frozen only on new evidence that cannot be forged, and an alarm that is already logged is not repeated.
+    A key is frozen only on new evidence that cannot be forged, and a report that is already logged is not repeated.
 
     Args:
-        stored_by_key: By key ID, the evidence that existing freezes already contain.
+        stored_by_key: By key ID, the evidence that is already stored with earlier blocks.
     """
     response = Response()
     for key_id, evidence in evidence_by_key.items():

@@ -109,9 +109,10 @@ def _collect_key_ids(references: set[GroupRef]) -> set[str]:
 
 
 def _is_resharing_pending(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
-    """Return whether revision ``number`` of a key's archive record has yet to move to a new recovery group.
+    """Return whether a change of recovery agents to ``new_group`` is unfinished for one archived key.
 
-    That is so if it exists, and no later revision with the same encrypted key names the new group.
+    That is so if revision ``number`` of its archive record exists, and no later revision with the same encrypted key
+    names the new group.
     """
     sealed_keys = {revision.sealed_key for revision in revisions if revision.number == number}
     if not sealed_keys:

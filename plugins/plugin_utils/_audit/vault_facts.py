@@ -187,8 +187,9 @@ def _list_incomplete_revisions(vault: Vault, keys: Iterable[ArchivedKey]) -> lis
 def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
     """Yield audit findings for archive records that are invalid, misnamed or misnumbered, or ``incomplete``.
 
-    An incomplete record lacks its encrypted key or secret shares. It is not reported if it is obsolete, or if the key
-    was destroyed or declared unrecoverable. ``survey`` has the state of all archived keys.
+    An incomplete record lacks its encrypted key or secret shares. It is not reported if its shares are no longer
+    needed, if the key was destroyed, or if an operator has recorded that nobody can recover the key. ``survey`` has the
+    state of all archived keys.
     """
     still_needed = {}
     for revision in incomplete:
