@@ -78,9 +78,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, 
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
-    """Raise ApprovalMismatch unless ``freeze_id`` is the digest of exactly the stored blocks on a key's recovery.
+    """Raise ApprovalMismatch unless a key's freezes (records that block its recovery) are those that were reviewed.
 
-    ``contents`` has these blocks (freezes) as they are stored.
+    ``contents`` has the records as they are stored now, and ``freeze_id`` is the digest of the reviewed ones.
     """
     current_id = freeze.compute_freeze_id(key_id, contents)
     if current_id != freeze_id:

@@ -105,7 +105,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Store each key's certificate on the key's token, and remove the certificates that it replaces.
 
     Raises:
-        KeyopsError: The message names the key. Nothing is changed before step 2.
+        KeyopsError: The message names the key. Nothing is changed until every certificate is matched with its key.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     requested = [_read_item(item) for item in task.params["keys"]]

@@ -142,7 +142,7 @@ def _read_token_spec(item: protocol.TokenItem) -> _TokenSpec:
 
 
 def _decide(spec: _TokenSpec) -> _Decision:
-    """Find the token, and decide whether to initialize it, set its user PIN, or keep it."""
+    """Find the token that ``spec`` names, and decide whether to initialize it, set its user PIN, or leave it as is."""
     tokens = libraries.list_tokens(libraries.load(spec.library))
     matches = []
     for facts, token in tokens:
@@ -278,9 +278,10 @@ def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
 
 
 def _choose_initial_so_pin(decision: _Decision) -> str:
-    """Return the security officer's PIN for C_InitToken.
+    """Return the security officer's PIN to pass to C_InitToken for the token that is to be initialized.
 
-    A new token may have a factory PIN, as with openCryptoki, which is changed afterwards.
+    This is the option ``so_pin``, or ``old_so_pin`` for a new token that has a factory PIN, as with openCryptoki. The
+    factory PIN is changed afterwards.
     """
     pins = decision.spec.pins
     facts = decision.facts
@@ -322,7 +323,10 @@ def _set_user_pin(spec: _TokenSpec, token: Any) -> None:
 
 
 def _change_pins(spec: _TokenSpec, token: Any) -> str:
-    """Change each PIN that is still the old one, and return the action: ``change_pin`` or ``keep``."""
+    """Change a token's user PIN and security officer's PIN from the old to the new values in ``spec``, where needed.
+
+    Return ``change_pin`` if a PIN was changed, and otherwise ``keep``.
+    """
     changed = False
     changes = (
         ("pin", session.USER, spec.pins["pin"], spec.pins["old_pin"]),

@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run the requested archiving step: examine keys, encrypt them, prove possession, or save receipts."""
+    """Do the host's part in archiving private keys: examine, encrypt, prove possession, or save confirmations."""
     if task.step == protocol.FACTS.name:
         return _gather_facts(task)
     if task.step == protocol.SEAL.name:
@@ -57,7 +57,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
-    """Save on the host the controller's receipts that keys were archived; also used by key_import.
+    """Save on the host the controller's confirmations (receipts) that keys are archived; key_import also does this.
 
     Raise OptionError unless the requested step is ``receipt``.
     """
@@ -101,7 +101,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
 
 def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
-    """Update the key path in the host's archive receipts for archivable keys that have moved.
+    """Update the path in the host's record that a key is archived, for each archivable key that has moved.
 
     A PKCS#12 file is only a copy, and is skipped.
     """
@@ -113,7 +113,7 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
 
 
 def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
-    """Return the keys' certificates, and the number and digest of each log event in their archive receipts."""
+    """Return the keys' certificates, and the number and digest of each log event that recorded their archiving."""
     certificates = {}
     heads = set()
     for key in examined:
@@ -125,7 +125,7 @@ def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:
-    """Return the key's certificates in base64. CSRs come after archiving, and would need another archive record."""
+    """Return a key's certificates in base64, to archive with it. CSRs are omitted: each would need a new record."""
     certificates = set()
     for facts in (*evidence.named, *evidence.nearby):
         if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE:
@@ -134,7 +134,7 @@ def _list_certificates(evidence: Evidence) -> list[str]:
 
 
 def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
-    """Return a key's ID, usage, public key and any refusal, from which the controller decides whether to archive it."""
+    """Return a key's ID, usage, public key and any reason not to archive it, for the Ansible controller."""
     row: protocol.FactsRow = {
         "key": key.item["key"],
         "usage": key.usage or key.item["usage"],
@@ -169,7 +169,7 @@ def describe_error(error: KeyopsError | None) -> ErrorRow | None:
 
 
 def _describe_remaining_refusal(key: ExaminedKey) -> protocol.UnmarkedRefusal:
-    """If archiving a key is refused because its token permits every operation, name any other reason to refuse."""
+    """If a key may not be archived because its PKCS#11 attributes allow everything, name any other reason; else {}."""
     if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
         return {}
     refusal = eligibility.find_refusal_ignoring_stored_usage(key.evidence)

@@ -100,7 +100,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
-    """Return one key's existing CSR and certificates, and what the host recorded on installing or refusing them."""
+    """Return one key's CSR and certificates, and the host's notes on installed and rejected certificates."""
     csr_file = _read_file_of_kind(item["path"], certificate_parts.CSR)
     certificate_file = _read_certificate(item)
     csr_text = csr_file.text if csr_file else ""
@@ -139,7 +139,7 @@ def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
 
 
 def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
-    """Return the item's existing certificates, which may be stored in the key file."""
+    """Read the certificates of an item of the option ``keys``, possibly from its key file; None without a file."""
     path = item["certificate"]
     if key_bundles.is_requested(item):
         bundle = certificate_files.read(path, item["passphrase"])
@@ -177,9 +177,9 @@ def _read_ca_reply(path: str) -> CertificateFile | None:
 
 
 def _read_issued_file(path: str) -> str:
-    """Return the PEM of the certificates that the user's own Ansible tasks got from a CA and stored at this path.
+    """Return as PEM the certificates that the user's Ansible tasks saved from a CA, or "" without a file.
 
-    An error page becomes a text that the controller refuses, so that only this key fails.
+    Other content, such as an error page, gives ``unreadable``, so that only this key fails.
     """
     reply = certificate_files.read_ca_reply(path)
     if reply is None:
@@ -191,7 +191,7 @@ def _read_issued_file(path: str) -> str:
 
 
 def _check_kind(file: CertificateFile | None, path: str, kind: str) -> CertificateFile | None:
-    """Return the file, or raise FileError if it contains anything but this kind: certificates or CSRs."""
+    """Return ``file``; raise FileError if it exists and has anything but ``kind``: certificates or CSRs."""
     if file is None:
         return None
     content = file.file.content

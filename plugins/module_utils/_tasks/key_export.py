@@ -134,9 +134,9 @@ def _open_tokens(
 
 
 def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
-    """Mark the exports to these destinations as logged centrally, in the host's export history.
+    """Note in the host's history of key exports that the controller has logged the exports to these destinations.
 
-    The encrypted passwords that the history kept until then are dropped.
+    The exported files' encrypted passwords, which the history kept for the controller until then, are deleted.
     """
     for dest in destinations:
         history = _exports.read(state_dir, dest)
@@ -163,7 +163,10 @@ def _find_unrecorded(specs: Sequence[ExportSpec], state_dir: str) -> list[protoc
 
 
 def _apply_plan(plan: Plan, state_dir: str, tokens: Any) -> ExportVersion | None:
-    """Export keys to one file or token as planned, and return the newest entry of its export history, if any."""
+    """Export private keys to one file or PKCS#11 token, if ``plan`` requires it; ``tokens`` has the open tokens.
+
+    Return the host's record of the latest export to that destination, or None if there has been none.
+    """
     spec = plan.spec
     if plan.action == "adjusted" and plan.existing:
         safe_files.set_attributes(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
@@ -207,7 +210,10 @@ def _load_key(source: SourceKey) -> PrivateKey:
 
 
 def _build_history_entry(plan: Plan, digest: str) -> ExportVersion:
-    """Return the export history's entry for a new export; ``digest`` is that of its file, or empty for a token."""
+    """Return the record that the host keeps of a new key export: its keys, settings and time.
+
+    ``digest`` is the SHA-256 digest of the exported file, or empty for an export to a PKCS#11 token.
+    """
     keys = [{"key": source.item["key"], "key_id": str(source.key_id)} for source in plan.sources]
     return ExportVersion(digest, dict(plan.facts), keys, created=times.format_time(times.now()))
 

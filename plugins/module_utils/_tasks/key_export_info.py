@@ -43,7 +43,10 @@ def _inspect_key(key: str, destinations: list[str], state_dir: str) -> protocol.
 
 
 def _find_key_id(path: str, dest: str, state_dir: str) -> str | None:
-    """Return the ID of the key that the last export to ``dest`` read from ``path``, or None."""
+    """Return the ID of the key that was in the file ``path`` when it was last exported to the file or token ``dest``.
+
+    Return None if the host has recorded no export to ``dest``, or the last one did not include that file.
+    """
     if not reference.is_token(dest):
         dest = reference.parse_path(dest).path
     history = _exports.read(state_dir, dest)

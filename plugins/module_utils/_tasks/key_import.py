@@ -105,10 +105,11 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
 def _examine_groups(
     source: ImportSource, state_dir: str, groups: list[protocol.FileGroup]
 ) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
-    """Evaluate whether the keys in these groups of PKCS#12 files may be archived.
+    """Evaluate whether the keys in PKCS#12 files may be archived. Each of ``groups`` has files that share a key.
 
-    Return a report for each key and each file without a key; the keys' certificates, with the log events that their
-    archive receipts name; and warnings.
+    Returns:
+        A description of each key and of each file without a key; the keys' certificates, with the number and digest of
+        each log event that recorded an earlier archiving; and warnings.
     """
     keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir)
     rows: list[protocol.FactsRow] = []
@@ -122,9 +123,10 @@ def _examine_groups(
 
 
 def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[SealReply, None]:
-    """Encrypt the requested keys from PKCS#12 files for the archive, after checking again that they are eligible.
+    """Encrypt the requested keys from PKCS#12 files for the key archive, after checking again that this is allowed.
 
-    Each key is encrypted to the recovery groups, and answers the controller's proof-of-possession challenge.
+    Only a quorum of recovery agents can decrypt them. The reply also proves to the controller that the host has each
+    private key.
     """
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
@@ -190,7 +192,7 @@ def _process_in_parallel(
 
 
 def _build_file_row(source: ImportSource, line: int, problem: KeyopsError | None) -> protocol.FileRow:
-    """Return a PKCS#12 file's line number in the import list, its name and any error, for the controller."""
+    """Return a PKCS#12 file's line number in the user's CSV list of files to import, its name, and any error."""
     return {"line": line, "file": source.format_file_name(line), "error": key_archive.describe_error(problem)}
 
 

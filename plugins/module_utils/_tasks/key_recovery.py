@@ -83,10 +83,10 @@ class _KeyTarget:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run the step of recovering archived keys onto this host that the controller requests.
+    """Do the host's part in recovering archived private keys, in the step that the Ansible controller requests.
 
-    The steps return the recovery request's ephemeral ML-KEM key in encrypted form, recover the keys, or close the
-    request.
+    One step returns, in encrypted form, the ephemeral ML-KEM key that the host generated for this recovery. Another
+    decrypts and writes the recovered keys, and the last removes the ephemeral keys.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request_id = task.params["request_id"]
@@ -208,9 +208,10 @@ def _recover(
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
-    """Write the host's receipts that recovered keys are archived. An existing receipt keeps its key location.
+    """Write the files (receipts) in which the host notes that each recovered key is archived, and its path or URI.
 
-    A key that is recovered to a second location is therefore still expected at its first.
+    An existing receipt keeps its path or URI, so a key that is recovered to a second location is still expected at its
+    first.
     """
     earlier_locations = {}
     if receipts:
@@ -304,9 +305,10 @@ def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None
 def _decrypt_key(
     target: _KeyTarget, pending: pending_requests.PendingRecovery, relay: KeysRequest, tokens: TokenTargets | None
 ) -> approved_keys.RecoveredKey:
-    """Decrypt one archived key with the recovery agents' approvals, which ``relay`` brings from the controller.
+    """Decrypt one archived private key with the recovery agents' secret shares, which ``relay`` contains.
 
-    If its target is a token, also verify the key there as a session object.
+    The shares are encrypted to the ephemeral key in ``pending``, the host's recovery request. If the key is to be
+    stored on a PKCS#11 token, it is also verified there as a session object.
     """
     if target.path:
         return in_memory_recovery.recover_key(target.key_id, pending, relay)
@@ -324,7 +326,7 @@ def _write_key_files(
     recovered_keys: dict[str, approved_keys.RecoveredKey],
     certificates: dict[str, recovered_certificates.CertificatePlan],
 ) -> None:
-    """Create the PEM files of the recovered keys, each with its usage. No existing file is overwritten."""
+    """Write each recovered private key to a new PEM file, with its key usage embedded. No file is overwritten."""
     files = []
     for target in targets:
         options = target.options
@@ -355,9 +357,9 @@ def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Rece
 
 
 def _close_request(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenTargets | None) -> None:
-    """Record recovered keys in the pending recovery request, and remove its ephemeral keys once it is complete.
+    """Note the recovered keys in the host's stored request to recover keys, and delete it once all are recovered.
 
-    The ephemeral keys of expired requests are removed in any case.
+    Its ephemeral private keys are deleted with it. Those of expired requests are deleted in any case.
     """
     token_key = None
     pending = pending_requests.find(state_dir, request_id)

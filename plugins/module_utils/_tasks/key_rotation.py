@@ -85,7 +85,7 @@ class _ObservedKey:
 
     @property
     def next_path(self) -> str:
-        """The path of the successor key."""
+        """The path of the new key file that will replace this key in a rotation."""
         return rotation_files.build_successor_name(rotation_files.build_base_path(self.item, "key"))
 
     def get_predecessor_path(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
@@ -94,7 +94,7 @@ class _ObservedKey:
 
     @property
     def switched(self) -> bool:
-        """Whether the successor is already at the key's path, but the rotation is not finished."""
+        """Whether a key rotation has already moved the new key to the old key's path, but has yet to clean up."""
         return (
             self.pending_switch is not None
             and self.current is not None
@@ -252,7 +252,7 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
 
 
 def _find_usage(facts: KeyFacts, item: protocol.KeyItem) -> str | None:
-    """Return the usage that is stored in the key, or else the option ``usage``."""
+    """Return a key's purpose, such as ``signature``: as embedded in its file, or else its option ``usage``, or None."""
     return facts.bound_usage or item["usage"]
 
 
@@ -265,10 +265,10 @@ def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
 
 
 def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
-    """Raise an error if replacing a key with its new key would fail, or could lose a certificate or encrypted data.
+    """Raise an error if replacing a key file in a rotation would fail, or could lose a certificate or encrypted data.
 
     Args:
-        confirmed: By key ID, the digests of the encrypted copies that the controller has found in the archive.
+        confirmed: By key ID, the digest of each new key's encrypted copy that the controller found in the key archive.
     """
     if key.switched or key.successor is None or key.problem:
         return
@@ -341,7 +341,9 @@ def _keep_encoding(key: _ObservedKey) -> None:
 
 
 def _choose_attributes(key: _ObservedKey) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
-    """Return the new key's file in a rotation, and its future mode, owner and group: as given, or else the old file's.
+    """Return the file of the new key in a key rotation, and the mode, owner and group that it must get.
+
+    These come from the task's options, or else from the old key's file.
 
     Raises:
         OptionError: The option ``mode`` is not valid for a key file.
@@ -409,9 +411,10 @@ def _require_valid_new_key(key: _ObservedKey) -> None:
 
 
 def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
-    """Finish a key rotation after the services have been notified, and remove the old key if it has only signed.
+    """Clean up after a key rotation, once the services use the new key; return the key's entry in ``results``.
 
-    An old key in ``archived_ids`` is kept, because it may have encrypted data.
+    The old key is removed if it was used only for signing. It is kept if its ID is in ``archived_ids``, because data
+    may be encrypted to an archived key. Any warning is appended to ``warnings``.
     """
     if key.pending_switch is None or not key.switched:
         return _build_result_row(key, key.state, False)
@@ -447,7 +450,10 @@ def _remove_signing_key(key: _ObservedKey, facts: KeyFacts, state_dir: str) -> s
 
 
 def _find_reason_to_keep(key: _ObservedKey, facts: KeyFacts, state_dir: str, archived_ids: list[str]) -> str | None:
-    """Return why this rotation may not remove the old key, whatever its usage; otherwise None."""
+    """Return why the old key (``facts``) must not be deleted after a rotation, even if it only signs; otherwise None.
+
+    For example, it may still be in use, or be in the central key archive (``archived_ids``).
+    """
     if key.pending_switch is None or key.current is None or facts.key_id != key.pending_switch.old_key_id:
         return "its file is missing or holds another key"
     if facts.key_id == key.current.key_id:

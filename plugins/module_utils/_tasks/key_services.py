@@ -127,7 +127,7 @@ def _build_diff(copy: _CopyUpdate) -> Diff:
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    """Raise OptionError unless every leaf, chain and fullchain file has a source and an absolute path of its own."""
+    """Raise OptionError unless each leaf, chain and fullchain file has a certificate and a unique absolute path."""
     taken = set()
     for item in items:
         for source in (item["key"], item["certificate"]):
@@ -158,7 +158,7 @@ def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
 
 
 def _inspect_key(item: protocol.KeyItem, warnings: list[str]) -> _InspectedKey:
-    """Read a key and its certificate. If they match, compute a digest of both and plan the leaf and chain files."""
+    """Read a key and its certificate. If they match, hash both and find the leaf and chain files to update."""
     file = None
     if item["certificate"]:
         file = certificate_files.read(item["certificate"], item["passphrase"])
@@ -183,7 +183,7 @@ def _inspect_key(item: protocol.KeyItem, warnings: list[str]) -> _InspectedKey:
 
 
 def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) -> tuple[_CopyUpdate, ...]:
-    """Return the item's leaf, chain and fullchain files that must be written for these certificates."""
+    """Return the leaf, chain and fullchain files to write for a key's DER certificates (``ders``, leaf first)."""
     paths = _list_copy_paths(item)
     old_files = {}
     existing: dict[str, list[bytes]] = {option: [] for option in _COPY_OPTIONS}
@@ -210,7 +210,7 @@ def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str])
 
 
 def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[bytes]:
-    """Return the CA certificates in ``ders``, or else those of an existing chain file: a CA may send them only once."""
+    """Return the CA certificates after the leaf in ``ders``, or else the ``existing`` ones: CAs may not resend them."""
     if len(ders) > 1:
         return ders[1:]
     for chain in (existing["chain"], existing["fullchain"][1:]):

@@ -67,9 +67,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _provision(
     task: HostTask[protocol.Options], specs: list[KeySpec], storages: _KeyStorages, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
-    """Generate, keep, replace or remove the keys, unless the controller must first confirm something.
+    """Generate, keep, replace or remove private keys, or change nothing and ask the controller first.
 
-    It may have to confirm archives, locate archived keys, or check the policy.
+    It may have to confirm that keys are archived, locate archived keys, or check the policy.
     """
     existing_keys = storages.find_keys(specs)  # 2
     relay = task.read_relay(protocol.PROVISION)
@@ -131,7 +131,7 @@ def _provision(
 
 
 def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
-    """Return the base64 certificates of the kept keys. The vault needs them once the host is no longer trusted."""
+    """Return in base64 the certificates of the keys that stay, to be stored centrally in case of a host compromise."""
     certificates = []
     for decision in decisions:
         spec = decision.spec
@@ -149,9 +149,9 @@ def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
 def _ask_for_locations(
     decisions: Sequence[PlannedAction], receipts: Sequence[Receipt]
 ) -> protocol.ProvisionReply | None:
-    """Return a question for the controller about where archived keys were stored, or None if there is no need.
+    """Return a request that the controller look up the paths of archived keys, or None if there is no need.
 
-    Version 1 archive receipts name no location, so any may be for a lost key that is about to be generated again.
+    Old ``receipts`` (the host's notes of archiving) have no path, so a key to generate may hide a lost one.
     """
     usages = {decision.spec.usage for decision in decisions if decision.action == "create"}
     existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
@@ -163,9 +163,9 @@ def _ask_for_locations(
 
 
 def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Receipt], state_dir: str) -> None:
-    """Clear the location in the host's archive receipts of keys removed or replaced on purpose: they are not lost.
+    """Clear the path in the host's notes of archived keys that were removed or replaced, lest they count as lost.
 
-    Removing a copy at another location changes no receipt.
+    Removing a copy at another location changes no note.
     """
     freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none")]
     destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
@@ -277,9 +277,9 @@ def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemov
 
 
 def _add_permit(decision: PlannedAction, confirmed: Mapping[str, str]) -> PlannedAction:
-    """Authorize a planned action that destroys a key, or raise NotArchivedRefused if its archive is unconfirmed.
+    """Authorize a planned action that destroys a key; raise NotArchivedRefused if the key must be archived first.
 
-    Other actions are returned unchanged. ``confirmed`` maps key IDs to the archives that the controller has verified.
+    Other actions are returned unchanged. ``confirmed`` has the digests of verified archived copies, by key ID.
     """
     if decision.removal is None:
         return decision

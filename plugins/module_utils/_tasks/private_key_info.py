@@ -183,7 +183,11 @@ def _build_proposals(
     state_dir: str,
     problems: list[str],
 ) -> list[protocol.ProposalRow]:
-    """Return the module's return value ``proposals``: a suggested ``keyops_keys`` inventory item per discovered key."""
+    """Return a suggested entry of the inventory's list of keys (``keyops_keys``) for each key that a search has found.
+
+    ``gathered`` has the certificates and other evidence of how the keys are used. Messages on what could not be
+    examined are appended to ``problems``.
+    """
     # Imported here, because audits do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
 
@@ -226,7 +230,10 @@ def _convert_token_key(key: inspected_tokens.KeyOnToken) -> _InspectedKey:
 def _gather_findings(
     searched: host_search.SearchResult | None, tokens: inspected_tokens.TokenInspection | None, reader: KeyReader
 ) -> directory_certificates.Findings:
-    """Combine the certificates that the search found with those on tokens and in the named PKCS#12 files."""
+    """Combine the certificates from a search of the host's directories, from PKCS#11 tokens, and from PKCS#12 files.
+
+    The files are those that ``reader`` has opened. ``searched`` and ``tokens`` are None if the task did not use them.
+    """
     findings = searched.findings if searched else directory_certificates.Findings()
     certificates = list(findings.certificates)
     if tokens:
@@ -423,7 +430,10 @@ def _build_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Rec
 
 
 def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
-    """Return the key usage, the encrypted copy's digest and the log event number from a host's archive receipt."""
+    """Summarize a host's record that a key was archived (its receipt) for the module's result.
+
+    The summary has the key usage, the digest of the archived encrypted key, and the number of the log event.
+    """
     return {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number}
 
 

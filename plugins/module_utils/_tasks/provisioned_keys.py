@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 
 
 def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
-    """Run the steps of several modules that the controller has sent, until one fails, and return their replies."""
+    """Run the batch of module calls that the controller has sent, until one fails, and return their replies."""
     replies = []
     changed = False
     for step in task.read_relay(BATCH)["steps"]:
@@ -39,7 +39,7 @@ def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
 
 
 def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
-    """Run one step of a module in this process, and return its result or failure."""
+    """Run one call of another module in this process, and return its result or failure."""
     module = step["module"]
     params = dict(task.params)
     params["keys"] = params[KEYS_OPTION_BY_MODULE[module]]

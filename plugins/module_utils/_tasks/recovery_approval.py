@@ -222,7 +222,10 @@ def _combine_errors(problems: list[KeyopsError], key_id: str) -> KeyopsError:
 
 
 def _choose_most_serious_error(problems: list[KeyopsError]) -> KeyopsError:
-    """Return the last error other than AgentUnknown, or the last error if there is no other kind."""
+    """Return the error that best explains why a recovery agent cannot provide a secret share.
+
+    That is the last one other than AgentUnknown (the agent is not listed for the key), or else the last one.
+    """
     for error in reversed(problems):
         if not isinstance(error, AgentUnknown):
             return error
@@ -232,10 +235,11 @@ def _choose_most_serious_error(problems: list[KeyopsError]) -> KeyopsError:
 def _has_approved(
     relayed: RelayedKey, request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare]
 ) -> bool:
-    """Return whether this recovery agent's newest stored approval for a key makes a new one unnecessary.
+    """Return whether a recovery agent has already approved recovering a key, so that no new approval is needed.
 
-    It must be valid and provide the same secret shares. It must also allow recovering a token's key into a file, if the
-    agent allows that now.
+    Their newest approval in ``relayed`` (the key's data from the archive) must be valid and provide the same secret
+    shares. If the agent now allows recovering a key from a PKCS#11 token into a file, it must allow that too. ``keys``
+    has the agent's own keys.
     """
     stored_approvals = relayed["approvals"].get(keys.agent_id, [])
     if not stored_approvals:
@@ -261,10 +265,10 @@ def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare])
 
 
 def _identify_share(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
-    """Return what identifies a secret share in a recovery agent's approval.
+    """Return the values by which to compare the secret shares that a recovery agent provides to recover a key.
 
-    That is its recovery group, the digest of the encrypted key, and whether it includes the session key for a key from
-    a token.
+    These are the name of the agent's group, the digest of the encrypted private key, and whether the share comes with a
+    wrapped symmetric key, as it does for a private key that was archived from a PKCS#11 token.
     """
     return share.group, share.sealed_key, bool(share.wrapped_key)
 
@@ -289,11 +293,10 @@ def _sign_approval(
 
 
 def _describe_key(records: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
-    """Return a key's usages and original locations from its archive records, and where it is to be recovered to.
+    """Describe a key for the recovery agent who approves its recovery: its usages, original locations and destination.
 
-    ``records`` are those for which the agent provides secret shares.
-
-    The share vouches for the usage. Nothing vouches for a location, which is only sanitized for display.
+    ``records`` are the archive records for which the agent provides secret shares. The share authenticates the usage.
+    The locations are not authenticated, and are only sanitized for display.
     """
     locations = []
     for revision in records:

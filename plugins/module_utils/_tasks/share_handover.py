@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Re-encrypt a departing recovery agent's secret shares to their successor, and sign that transfer.
 
-    In the step that identifies the agent, only the agent's ID is returned.
+    The controller first calls this only to get the agent's ID, in which case nothing else is done.
     """
     params = task.params
     successor = parse_successor(params["successor"])

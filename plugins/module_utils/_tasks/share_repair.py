@@ -82,9 +82,10 @@ class _ShareProcessor:
     def _reshare(
         self, revision: Record, group: RecordedGroup, own: Share, released: ReleasedShares, new_group: NewGroup
     ) -> None:
-        """Combine a quorum's secret shares of one key, and split the secret again for a new recovery group.
+        """Combine a quorum's secret shares of an archived key, and split the secret anew for a new group of agents.
 
-        One old share fewer than the threshold is forwarded to the new agent who verifies that the secret is unchanged.
+        ``own`` is this recovery agent's share, and ``released`` has the others from ``group``. One new agent
+        is also sent threshold - 1 of the old shares, to verify that the secret is unchanged.
         """
         old_shares = released_shares.decrypt_quorum(revision, group, own, released, self.keys)
         shares = new_shares.reshare(old_shares, own, new_group, self.keys)
@@ -94,13 +95,19 @@ class _ShareProcessor:
         self._hand_over(revision, zip(new_group.agents, shares))
 
     def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
-        """Encrypt a secret share to an agent who needs it to compute or verify other shares; queue it for signing."""
+        """Encrypt a secret share to the recovery agent ``to_id``, who needs it only to compute or verify other shares.
+
+        The result is added to the outgoing messages, which are signed later.
+        """
         kem_certificate = self.kem_certificates.get(to_id, b"")
         encrypted = handed_shares.encrypt_share(share, revision.number, encryption_certificate, kem_certificate)
         self.outgoing.release(to_id, encrypted)
 
     def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
-        """Encrypt each secret share to the recovery agent who holds it from now on, and queue it for signing."""
+        """Encrypt each secret share of an archived key to the recovery agent who holds it from now on.
+
+        The results are added to the outgoing messages, which are signed later.
+        """
         for agent, share in shares:
             kem_certificate = self.kem_certificates.get(agent.agent_id, b"")
             encrypted = handed_shares.encrypt_share(
@@ -110,9 +117,9 @@ class _ShareProcessor:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Do one recovery agent's part in creating secret shares that replace a lost agent or a whole recovery group.
+    """Do one recovery agent's part in creating secret shares for a lost agent's successor or for a new group of agents.
 
-    In the step that identifies the agent, only the agent's ID is returned.
+    The controller first calls this only to get the agent's ID, in which case nothing else is done.
     """
     if task.step == protocol.IDENTIFY.name:
         with keys_of_agent.open_keys(task.params) as keys:
@@ -172,10 +179,10 @@ def _decode_revisions(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple
 def _iter_affected_groups(
     revision: Record, lost_id: str, work: _ShareProcessor
 ) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
-    """Yield each recovery group of an archive record whose change this agent can help with, and the agent's entry.
+    """Yield the groups of recovery agents in an archive record for which this agent must send or combine secret shares.
 
-    The group must have the lost agent or be due for replacement. It must include both this agent and the agent who
-    combines the secret shares.
+    Such a group includes the agent ``lost_id``, or is being replaced as a whole. It must also include both this agent
+    and the one who combines the shares; ``work`` identifies them. Each group comes with this agent's entry in it.
     """
     for group, own_entry in release.find_memberships_by_keys(revision, work.keys):
         if not successions.is_affected(group, lost_id, work.successor):

@@ -45,9 +45,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Verify the secret shares that were transferred to a new recovery agent, and sign for their receipt.
+    """Verify the secret shares that were transferred to a new recovery agent, and sign an acknowledgment of them.
 
-    In the step that identifies the agent, only the agent's ID is returned.
+    The controller first calls this only to get the agent's ID, in which case nothing else is done.
     """
     with keys_of_agent.open_keys(task.params) as keys:
         if task.step == protocol.IDENTIFY.name:

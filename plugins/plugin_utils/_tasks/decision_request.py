@@ -160,10 +160,9 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
 def _list_keys_to_protect(vault: Vault) -> list[str]:
     """Return the IDs of the archived keys whose secret shares are not all protected by post-quantum encryption.
 
-    These are the keys that can be recovered without a post-quantum key, and those with unprotected shares left to
-    destroy.
-
-    The latter are included because one stored document may contain shares of both kinds of key.
+    These are the keys that can be recovered without a post-quantum key, and the keys that still have obsolete shares
+    without that encryption. The latter are included because one stored document may contain shares of keys of both
+    kinds.
 
     Raises:
         ObjectNotFound: No key can be recovered without a post-quantum key.

@@ -159,11 +159,10 @@ def _read_existing_manifest(dest: str, group: str) -> Manifest | None:
 
 
 def _has_all_approvals(dest: str, deposit: Vault) -> bool:
-    """Return whether the escrow copy of the archive at ``dest`` has every agent's approval that ``deposit`` has.
+    """Return whether the existing escrow copy of the key archive at ``dest`` has all approvals of the new ``deposit``.
 
-    ``deposit`` is the newly written copy.
-
-    The manifest's digest does not cover approvals, including those to lift a block on a key's recovery.
+    Recovery agents sign these approvals to recover a key or to unblock its recovery. They are compared separately,
+    because the digest in a copy's manifest does not cover them.
     """
     statement_paths: list[str] = []
     for prefix in ("approvals/", "lifts/"):
@@ -185,11 +184,10 @@ def _remove(path: str) -> None:
 
 
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
-    """Return the keys that were archived to a recovery group, and a warning about any other archived keys.
+    """Return the archived keys that the named group of recovery agents can decrypt, and a warning about any others.
 
-    ``survey`` describes all archived keys.
-
-    Keys that are destroyed or approved for destruction, and damaged keys that were declared unrecoverable, are ignored.
+    ``survey`` describes all archived keys. Keys that are destroyed or approved for destruction are ignored, and so are
+    damaged keys that an operator has recorded as unrecoverable.
 
     Raises:
         OptionError: No key was archived to the group.
@@ -295,10 +293,10 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
 
 
 def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Record]], group: str) -> dict[str, bytes]:
-    """Read some keys' encrypted copies, one recovery group's secret shares, and any entries that mark them as signing.
+    """Read from the key archive what one group of recovery agents needs for some keys; return it by storage path.
 
-    ``group_revisions`` has the revisions of each key's archive record, by key ID. The result maps storage paths to
-    contents.
+    That is the encrypted private keys, the group's secret shares, and these keys' entries in the list of known signing
+    keys. ``group_revisions`` has the revisions of each key's archive record, by key ID.
     """
     parts: set[str] = set()
     for revisions in group_revisions.values():

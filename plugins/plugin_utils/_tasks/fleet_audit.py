@@ -112,10 +112,10 @@ def read_known_lost_heads(digests: Iterable[str]) -> frozenset[str]:
 def _store_outcome(
     task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
 ) -> None:
-    """Write audit.json, an entry in the history of audits, and the file with which the next audit detects a rollback.
+    """Write an audit's results to audit.json and to the history of audits, and a checkpoint of the event log.
 
-    That file has the number and digest of the event log's last event, and those of ``expected_heads`` (last events that
-    earlier audits saw) that the log has lost.
+    With the checkpoint, the next audit detects a rollback of the log. It has the number and digest of the last event,
+    and those of the earlier checkpoints (``expected_heads``) that the log no longer contains.
     """
     heads = None
     if outcome["vault"] is not None:
@@ -255,10 +255,10 @@ def _read_status(
     hosts: frozenset[str],
     has_responded: bool,
 ) -> tuple[Status | None, list[str]]:
-    """Return the report on which archived keys can be recovered, or None with any messages on why there is none.
+    """Return a report on which archived keys can be recovered, or None, and messages on why no report could be made.
 
-    The report is that of the playbook ``status``. ``has_responded`` is whether this audit has acted on keys that sign,
-    in which case the archive is read again.
+    The report is that of the playbook ``status``. ``has_responded`` is whether this audit may have blocked the recovery
+    of keys since it read the archive (``observed_vault``), in which case the archive is read again.
     """
     groups = task.params["recovery_groups"]
     if observed_vault is None or not observed_vault.survey.keys:

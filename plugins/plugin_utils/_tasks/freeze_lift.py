@@ -144,9 +144,10 @@ def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[
 
 
 def _store_approval(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store a signed approval to lift the blocks on a key's recovery, under the agent's first unused number.
+    """Store a recovery agent's signed approval (``envelope``) to allow recovering an archived key that is blocked.
 
-    ``freeze_id`` is the digest of these blocks, and ``envelope`` the approval.
+    ``freeze_id`` is the digest of the records that block the recovery. Each agent's approvals are numbered, and this
+    one gets the first unused number.
     """
     for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
         created = vault.create({paths.unfreeze_approval(key_id, freeze_id, agent_id, number): envelope})

@@ -66,7 +66,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
-    """Add archive record revisions in which successors replace the named recovery agent; return the task's result."""
+    """Replace the named recovery agent with their successor in all keys' archive records; return the task's result.
+
+    Records are never modified, so each one gets a new revision.
+    """
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
@@ -155,9 +158,10 @@ def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:
 def _build_resharing_result(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], new_group: NewGroup, names: Mapping[str, str]
 ) -> TaskResult:
-    """Return the task's result for giving a recovery group new agents or a new threshold (a resharing).
+    """Return the task's result after splitting the archived keys' secrets anew for other recovery agents or threshold.
 
-    Check mode does not fail if no agent has started the resharing yet. ``names`` has the agents' names by ID.
+    ``results`` has the entries for the keys, and ``names`` the agents' names by ID. Check mode does not fail if no
+    agent has started to create the new secret shares yet.
     """
 
     def is_old_group(group: RecordedGroup) -> bool:
@@ -259,8 +263,9 @@ def _build_result(
 def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
     """Return whether a key needs no change of recovery agents, because it was archived again to the current ones.
 
-    ``row`` names the key and a revision of its archive record. For each recovery group there for which ``is_old`` is
-    true, the key must have an up-to-date group of the same name in which all agents hold their secret shares.
+    ``row`` names the key and a revision of its archive record, and ``survey`` describes all archived keys. ``is_old``
+    returns whether a group of recovery agents is outdated. For each outdated group in that revision, the key must have
+    an up-to-date group of the same name in which all agents hold their secret shares.
     """
     key = replace(survey.keys[row["key_id"]].key, freeze=None)  # a freeze does not change who holds the shares
     complete_groups = set()
@@ -278,7 +283,10 @@ def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[Reco
 
 
 def _describe_recoverability(survey: Survey, row: protocol.Row) -> str:
-    """Return a line with a key's owner and whether the key is recoverable, with the reason if it is not."""
+    """Return a line of text with the owner of the archived key that ``row`` names, and whether it can be recovered.
+
+    If it cannot, the line gives the reason. ``survey`` has the state of all archived keys.
+    """
     status = survey.keys[row["key_id"]]
     if status.is_recoverable:
         return f"owner {row['key_owner']}, recoverable"

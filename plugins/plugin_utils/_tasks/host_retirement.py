@@ -103,7 +103,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _record_host_state(task: ControllerTask[protocol.Options], state: str) -> None:
-    """Log that the host is now retired or rebuilt, and store that state in the vault."""
+    """Record in the central key archive and its event log that a host is retired, or reinstalled and in use again.
+
+    ``state`` is ``retired`` or ``rebuilt``, respectively.
+    """
     if not task.check_mode:
         detail = ending_keys.format_event_prefix(task.params["host"], state) + task.params["reason"]
         task.log.write(ending_keys.ACTION, "success", detail=detail)
@@ -147,10 +150,10 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
 def _record_revocations(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: SearchResult
 ) -> revocations.RevocationStatus:
-    """Record the certificates that the task's options report as revoked, and return the revocation status.
+    """Record the certificates that the task's options report as revoked, and return which ones remain to be revoked.
 
-    The status covers all known certificates of the keys ``key_ids``, including those that ``search`` found on the
-    retiring host.
+    The result groups all known certificates of the keys ``key_ids`` by revocation status. They come from the central
+    key archive (``survey``) and from the search of the host that is being retired (``search``).
     """
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))

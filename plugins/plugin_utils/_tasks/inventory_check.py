@@ -115,10 +115,11 @@ def _is_strict(host: Host) -> bool:
 
 
 def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake], dict[str, list[str]]]:
-    """Find three kinds of mistake in the hosts' variables.
+    """Find three kinds of mistake in the hosts' inventory variables, each with the names of the affected hosts.
 
-    Return the unknown variables, the encryption keys that would not be archived, and the warnings that YAML has read a
-    key owner's name as a number, each with the names of its hosts.
+    Returns:
+        The variables with unknown names; the encryption keys that would not be archived for lack of configuration; and
+        a map from warning text to host names, for key owners' names that YAML has read as a number.
     """
     unknown: dict[str, list[str]] = {}
     unarchived: dict[str, list[str]] = {}

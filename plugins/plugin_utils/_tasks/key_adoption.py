@@ -40,7 +40,7 @@ class _OutputFile:
 
     @property
     def checksum(self) -> str | None:
-        """The checksum in the file's first line, which covers the rest as it was generated; None if there is none."""
+        """The checksum in this generated file's first line, which reveals manual edits; None without a file or line."""
         if not self.file:
             return None
         match = _CHECKSUM.match(self.file.content)
@@ -115,9 +115,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _block_banned_keys(
     task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
 ) -> list[adoption_text.Proposal]:
-    """Return the suggested inventory items for discovered keys, with an objection added for each compromised key.
+    """Return the inventory entries suggested for a host's existing keys, with compromised keys marked as unusable.
 
-    The objection keeps a key that was banned as compromised out of the inventory.
+    A key is marked if the central key archive lists it as compromised, which keeps it out of the inventory.
 
     Raises:
         HostRefused: The host itself is compromised or retired.
@@ -144,7 +144,9 @@ def _block_banned_keys(
 
 
 def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
-    """Return the suggested inventory items in a result of private_key_info, and its messages on what it skipped.
+    """Parse the result of the module private_key_info, which has searched a host for private keys.
+
+    Return the inventory entries that it suggests for these keys, and its messages about what it did not search.
 
     Raises:
         OptionError: The result has no suggestions (``proposals``).

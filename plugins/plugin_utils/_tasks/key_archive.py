@@ -168,16 +168,20 @@ def run(
 def _require_no_lost_keys(
     task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, result: TaskResult
 ) -> None:
-    """Log a refusal and raise HostFailed if ``result`` shows that an archived key is missing from its host."""
+    """Log the failure and raise HostFailed if the module's ``result`` shows that a key has disappeared from its host.
+
+    ``expected`` has the archived keys that should be on the host.
+    """
     lost = expected.find_lost(result["results"])
     with task.log.refusals_recorded("archive", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
 
 
 def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: Iterable[Record] = ()) -> None:
-    """Record as absent the recovery agents who are lost according to the inventory, or who have left their group.
+    """Record in the key archive which recovery agents are unavailable, except in check mode.
 
-    An agent has left if ``revisions`` (archive records) list them, but the inventory no longer does.
+    These are the agents whom the inventory marks as having lost their keys, and those whom ``revisions`` (archive
+    records) list, but the inventory no longer does.
     """
     if not task.check_mode:
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
@@ -186,7 +190,10 @@ def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: 
 def _add_predecessors(
     task: ControllerTask[protocol.Options], reply: HostReply[protocol.FactsReply, protocol.FactsRow]
 ) -> tuple[ControllerTask[protocol.Options], list[protocol.FactsRow]]:
-    """Return the task and the host's per-key reports, both extended by the rotated-out keys that the host found."""
+    """Add the old keys that remain on the host after key rotations to the keys that the task archives.
+
+    Return a copy of the task whose option ``keys`` includes them, and the host's description of each key in that list.
+    """
     items = list(task.params["keys"])
     rows = list(reply.results)
     for predecessor in reply.relay.get("predecessors", ()):
@@ -206,10 +213,14 @@ def _store_archives(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """Add new certificates to existing archives, archive the other keys in batches, and return the new records.
+    """Archive private keys in batches, or only add the new certificates of archived ones; return new records by key ID.
 
-    ``recipients`` are the agents' post-quantum keys, ``event_detail`` is text for the event log, and
-    ``evaluated_files`` has the digests of the PKCS#12 files that the host has examined.
+    Args:
+        groups: The groups of recovery agents who can decrypt the keys.
+        recipients: The agents' post-quantum public keys, by agent ID.
+        decisions: The planned action for each key.
+        event_detail: Text for the event log.
+        evaluated_files: The digests of the PKCS#12 files that the host has examined.
     """
     with_new_certificates = [decision for decision in decisions if decision.revision]
     written = _add_certificates(task, with_new_certificates, event_detail)
@@ -230,10 +241,13 @@ def _seal_and_store_batch(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """Have the host encrypt a batch of keys, archive them, send it receipts, and return the records by key ID.
+    """Have the host encrypt a batch of private keys, store them in the central archive, and confirm that to the host.
+
+    Return the new archive records by key ID.
 
     Args:
         recipients: By agent ID, the recovery agents whose secret shares get post-quantum encryption.
+        event_detail: Text for the event log.
         evaluated_files: The digests of the PKCS#12 files whose certificates the host has evaluated, for all keys.
     """
     challenges = {}
@@ -284,10 +298,12 @@ def _add_certificates(
 def _add_records(
     task: ControllerTask[protocol.Options], new_records: list[Record], event_detail: str
 ) -> tuple[dict[str, Record], Head]:
-    """Store archive records, raise an alarm for keys registered as signing keys meanwhile, and log one event.
+    """Store the metadata records of archived keys, and log one event with the text ``event_detail``.
+
+    Signing keys must not be archived, so an alarm is stored for any key that was meanwhile listed as one.
 
     Returns:
-        The numbered records by key ID, and the event's number and digest.
+        The records with their revision numbers, by key ID; and the event's number and digest.
     """
     written = records.add_many(task.vault, new_records)
     conflicts = signing_register.find_registered(task.vault, written)  # 5
@@ -319,9 +335,9 @@ def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ..
 
 
 def _is_expected_at_location(decision: ArchiveDecision) -> bool:
-    """Return whether a key is archived, and is expected to stay at its location from now on.
+    """Return whether a key is archived, or about to be, and must from now on be reported as lost if it disappears.
 
-    A PKCS#12 file is a copy, which may be removed once its key is archived.
+    This is False for a PKCS#12 file, which is a copy that may be removed once its key is archived.
     """
     return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
 
@@ -329,7 +345,10 @@ def _is_expected_at_location(decision: ArchiveDecision) -> bool:
 def _build_policy_check(
     task: ControllerTask[protocol.Options],
 ) -> Callable[[str | None], ErrorRow | None] | None:
-    """Return a function that gives the policy's refusal to archive a key usage, or None if the task has no policy."""
+    """Return a function that checks whether the policy allows archiving keys of a usage, or None without a policy.
+
+    The function takes the key usage, and returns an error's class and message if it is forbidden, or else None.
+    """
     if task.policy is None:
         return None
     # Imported here, which saves a play without a policy about 50 ms per run.
@@ -384,7 +403,7 @@ def _summarize_warnings(warnings: list[str]) -> str:
 
 
 def _list_refused(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
-    """Return the plans of the keys whose archiving is refused."""
+    """Return those of the per-key decisions which say that the key must not be archived."""
     return [decision for decision in decisions if decision.state == "refused"]
 
 
@@ -395,10 +414,12 @@ def _record_refusals(
     vault_facts: KeysInVault,
     event_detail: str,
 ) -> list[str]:
-    """Log the keys whose archiving is refused, register those that sign as signing keys, and return warnings.
+    """Log the keys that must not be archived, add those that sign to the list of known signing keys; return warnings.
 
     Args:
-        listed_count: The number of keys that the task lists. Later ``decisions`` are for keys that these replaced.
+        listed_count: The number of ``decisions`` for keys that the task lists. The rest are for old, rotated keys.
+        vault_facts: What the central archive already stores about the keys.
+        event_detail: Text for the event log.
     """
     refused = _list_refused(decisions[:listed_count])
     refused_old = _list_refused(decisions[listed_count:])

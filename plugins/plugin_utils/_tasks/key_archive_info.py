@@ -127,7 +127,7 @@ def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Ite
 
 
 def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | None:
-    """Return those of the key IDs that are registered as signing keys, or None if the credential may not read that."""
+    """Return those of the key IDs that the key archive lists as signing keys, or None if reading that is denied."""
     try:
         return signing_register.find_registered(vault, key_ids)
     except VaultForbidden:
@@ -178,7 +178,7 @@ def _build_archive_facts(
 
 
 def _describe_problem(problem: RecordProblem) -> protocol.Problem:
-    """Return the path of an invalid vault object and what is wrong with it, for the module's result."""
+    """Return the path of an invalid object in the key archive and what is wrong with it, for the module's result."""
     return {"path": problem.path, "text": problem.text}
 
 
@@ -238,9 +238,9 @@ def _find_freeze_problems(
     freezes_by_key: Mapping[str, Sequence[bytes]],
     revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]],
 ) -> dict[str, list[RecordProblem]]:
-    """Return, by key ID, the invalid blocks on recovery (freezes) and the invalid approvals to lift them.
+    """Return, by key ID, the invalid freezes (records that block a key's recovery) and invalid approvals to lift them.
 
-    They are only reported, and make no task fail that reads them.
+    These problems are only reported, and cause no task to fail.
 
     Args:
         freezes_by_key: Each key's unparsed freezes.

@@ -137,13 +137,14 @@ def _plan_item(
 def _check_foreign_certificate(
     task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: IssuedCertificate
 ) -> list[str]:
-    """Check that another key's valid certificate, which another tool installed, may be replaced.
+    """Check that a certificate file may be overwritten, although it has a valid certificate for a different key.
 
-    The other key must have been at this item's key location; otherwise the path of the key or of the certificate is
-    probably mistyped. Where this cannot be checked, as without a vault, return a warning.
+    Another tool installed that certificate (``other``). The central key archive must show that its key was once at this
+    item's key path or URI; otherwise the path of the key or of the certificate is probably mistyped. Where this cannot
+    be checked, as without an archive, return a warning.
 
     Raises:
-        KeyExists: The vault does not know the other key at this location.
+        KeyExists: The archive does not know the other key at this location.
     """
     description = (
         f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
@@ -158,12 +159,15 @@ def _check_foreign_certificate(
 
 
 def _needs_issuer(plan: CertificatePlan) -> bool:
-    """Return whether a key needs a new certificate from its CA, because the task does not supply one."""
+    """Return whether a key needs a new certificate, has a CA configured, and was given no certificate by the task."""
     return plan.needs_certificate and bool(plan.issuer) and not plan.item["issued"]
 
 
 def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> set[str]:
-    """Return warnings about the settings of issuers that this task does not call. The others report their errors."""
+    """Return warnings about the settings of the CAs that must issue a certificate, but that this task does not call.
+
+    That applies in check mode, and to CAs that need separate Ansible tasks. Calling a CA reveals its errors anyway.
+    """
     warnings = set()
     for plan in plans:
         if _needs_issuer(plan) and (task.check_mode or issuers.needs_separate_tasks(plan.issuer)):
@@ -172,7 +176,10 @@ def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequ
 
 
 def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerContext) -> list[CertificatePlan]:
-    """Submit the CSRs, in one batch per CA that the controller can call, and return the plans with the replies."""
+    """Submit the CSRs of the keys that need a certificate, in one batch per CA; return ``plans`` with the CAs' replies.
+
+    ``plans`` has one entry per key. CAs that only separate Ansible tasks can reach are skipped.
+    """
     remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_separate_tasks(plan.issuer)]
     replies_by_path: dict[str, issuing.IssuerReply] = {}
     while remaining:
@@ -203,10 +210,10 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
 def _write_certificates(
     task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]
 ) -> list[CertificatePlan]:
-    """Have the host install the valid new certificates, and set aside those that failed validation.
+    """Have the host install the valid new certificates, and save those that failed validation in separate files.
 
     Returns:
-        The plans, with the paths at which the host keeps the replaced and the refused certificates.
+        ``plans`` (one per key), with the paths at which the host keeps the replaced and the rejected certificates.
     """
     request = _build_write_request(plans)
     if not (request["write"] or request["remove"] or request["refused"]):
@@ -232,7 +239,10 @@ def _write_certificates(
 
 
 def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequest:
-    """Return the certificates that the host must install or set aside as invalid, and the files to remove."""
+    """Build the request that tells the host which new certificates to install, and which to keep apart as invalid.
+
+    It also lists the files to remove: those in which the user's own Ansible tasks delivered these certificates.
+    """
     request = protocol.WriteRequest(write=[], remove=[], refused=[])
     for plan in plans:
         path = plan.item["certificate"]
@@ -259,7 +269,10 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
 
 
 def _describe_refusal_note(note: protocol.RefusalNote | None) -> str:
-    """Return the part of a message that states where a refused certificate is kept, and how to order another."""
+    """Return message text on where the host keeps a certificate that failed validation, and how to order another.
+
+    ``note`` is the host's record of that certificate. If it is None, the text is empty.
+    """
     if note is None:
         return ""
     serial = describe.escape_for_display(note["serial"])
@@ -285,7 +298,10 @@ def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[_Failure]:
 def _report_refusals(
     task: ControllerTask[protocol.Options], refused_plans: Sequence[CertificatePlan], has_new_refusal: bool
 ) -> _Failure:
-    """Return one failure for all issued certificates that failed validation, and log an event if one is new."""
+    """Return one error message and class for all certificates that a CA issued but that failed validation.
+
+    If ``has_new_refusal`` says that one of them was first rejected in this run, an event is also logged.
+    """
     messages = [
         f"{plan.item['certificate']}: {plan.refusal}{_describe_refusal_note(plan.refusal_note)}"
         for plan in refused_plans

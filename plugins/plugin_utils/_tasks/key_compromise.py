@@ -139,9 +139,9 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
 
 
 def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates: list[KnownCertificate]) -> None:
-    """Raise OptionError if the given certificate belongs to the key that replaced a stolen key.
+    """Raise OptionError if the certificate reported as compromised belongs to the new key that replaced a stolen key.
 
-    The operator may have named the certificate file in service, which an earlier run has replaced.
+    This happens if the operator repeats the command with the same path after the certificate file was renewed.
     """
     if not given_certificates:
         return
@@ -168,9 +168,12 @@ def _log_compromise(task: ControllerTask[protocol.Options], keys: Collection[tup
 def _isolate_host(
     task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
 ) -> tuple[set[str], bool]:
-    """Record the host as compromised or rebuilt; return the IDs of its stolen keys, and whether its state changed.
+    """Record in the central key archive that a host is compromised or, with the option ``rebuilt``, reinstalled since.
 
     ``survey`` describes all archived keys. ``named_key_ids`` are the keys that the operator has named as stolen.
+
+    Returns:
+        The IDs of the host's stolen keys, and whether its recorded state changed.
     """
     host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
@@ -252,10 +255,10 @@ def _find_unknown_key_ids(
 
 
 def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids: Collection[str]) -> bool:
-    """Ban the stolen keys that are not banned yet, log that, and return whether there were any.
+    """Add stolen keys to the central list of keys that must not be used, log that, and return whether any was new.
 
     Args:
-        host_key_ids: The keys whose ban names the compromised host.
+        host_key_ids: The keys that were stolen from the compromised host, whose name is stored with them.
     """
     new_key_ids = sorted(key_ids - bans.find(task.vault, key_ids))
     if not new_key_ids:
@@ -273,10 +276,11 @@ def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_ke
 def _record_revocations(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]
 ) -> revocations.RevocationStatus:
-    """Record the certificates that the options report as revoked; return the status of the stolen keys' certificates.
+    """Record the certificates that the options report as revoked; return the stolen keys' certificates by status.
 
-    The revocation for a key that is still in use waits for its replacement, except with ``revoke_first`` or in check
-    mode.
+    The status is whether a certificate is revoked or still to be revoked. Revocation is postponed while the key is in
+    use, except with the option ``revoke_first`` or in check mode. ``survey`` describes all archived keys, and
+    ``searches`` has the keys found on each host.
     """
     params = task.params
     keys_in_use = set()

@@ -126,12 +126,12 @@ def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
 
 
 def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:
-    """Return, in batches, the archived keys that a recovery agents' vote (``decision``) applies to.
+    """Return, in batches, the archived keys named in a proposal (``decision``) that the recovery agents vote on.
 
-    If the vote has expired, return only the keys whose destruction has already begun under it.
+    If the proposal has expired, return only the keys whose destruction has already begun under it.
 
     Raises:
-        RequestExpired: The vote has expired, and there are no such keys.
+        RequestExpired: The proposal has expired, and there are no such keys.
     """
     pages = list(decisions.read_targets(vault, decision))
     try:
@@ -166,9 +166,10 @@ def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]
 
 
 def _build_row(target: Target, state: str, changed: bool = False, missing: str = "") -> protocol.Row:
-    """Return the entry of the module's ``results`` for one archived key that was to be destroyed.
+    """Return the entry of the module's ``results`` for one archived key (``target``) that was to be destroyed.
 
-    ``missing`` describes the recovery agents' approvals that are still needed.
+    ``state`` is the outcome, such as ``destroyed`` or ``not approved``. ``missing`` describes the recovery agents'
+    approvals that are still needed.
     """
     return protocol.Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=missing)
 
@@ -263,10 +264,11 @@ def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]
 
 
 def _evaluate_target(target: Target, in_use: list[Record], poll: Poll) -> str:
-    """Return ``destroyed`` if a quorum has approved destroying all archived copies of a key, and otherwise why not.
+    """Decide whether an archived key may be destroyed, and return the state to report. Nothing is destroyed here.
 
-    Nothing is destroyed here. ``in_use`` has the key's current archive records, and ``poll`` the recovery agents'
-    approvals.
+    The state is ``destroyed`` if a quorum of recovery agents has approved, ``not approved`` if not, or
+    ``archived anew`` if the key has an encrypted copy that their approval does not cover. ``in_use`` has the key's
+    current archive records, and ``poll`` the agents' approvals.
     """
     # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
     sealed_keys = {revision.sealed_key for revision in in_use}

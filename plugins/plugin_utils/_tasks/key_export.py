@@ -90,7 +90,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
-    """Return the policy's rule ``export`` for each key usage that has one."""
+    """Return, by key usage, the policy's rule on exporting private keys; usages without such a rule are omitted."""
     if task.policy is None:
         return {}
     # Imported lazily, which saves a play without a policy about 50 ms per run.
@@ -189,7 +189,9 @@ def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.Fact
 
 
 def _read_unrecorded_exports(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protocol.UnrecordedExport]:
-    """Validate and return the exports that the host reports as not logged yet; others will read them in the event log.
+    """Return the key exports that the host reports as not yet in the central event log.
+
+    They are validated first, because the host's text goes into a log that others read.
 
     Raises:
         FormatError: The reply is malformed.
@@ -211,7 +213,10 @@ def _read_unrecorded_exports(reply: HostReply[protocol.ExportReply, protocol.Row
 
 
 def _read_post_quantum_recipients(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipient]:
-    """Return, by export destination, the post-quantum key to which the generated password is additionally encrypted."""
+    """Return the ML-KEM public keys that additionally encrypt the generated passwords of exported key files.
+
+    The result is by destination path, for the exports that set ``password_to.post_quantum_certificate``.
+    """
     recipients = {}
     for item in exports:
         password_to = item["password_to"]
@@ -295,7 +300,10 @@ def _build_password_object(
     export: protocol.UnrecordedExport,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> bytes:
-    """Return the vault object with an export's encrypted password, adding post-quantum encryption if requested."""
+    """Return the JSON document in which the central archive keeps an exported key file's encrypted password.
+
+    ML-KEM encryption is added if ``kem_recipients`` has a public key for the file's path.
+    """
     delivery = {
         "dest": export["dest"],
         "digest": export["digest"],

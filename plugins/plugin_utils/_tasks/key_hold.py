@@ -85,7 +85,10 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
 
 
 def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
-    """Release the legal holds that the vote ``decision_id`` covers, if a quorum of recovery agents has approved it."""
+    """Release legal holds on archived keys, if a quorum of recovery agents has approved; return the task's result.
+
+    The option ``decision_id`` names the stored proposal that lists the keys.
+    """
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
     if decision.purpose != "lift_hold":
@@ -110,12 +113,15 @@ def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
 
 def _require_release_approved(target: Target, hold_entries: int, in_use: list[Record], poll: Poll) -> None:
-    """Raise QuorumNotReached unless enough recovery agents have approved releasing a key's legal holds.
+    """Raise QuorumNotReached unless enough recovery agents have approved releasing an archived key's legal holds.
 
     It is also raised if the holds have changed since the agents were asked.
 
     Args:
-        hold_entries: The current length of the key's hold history.
+        target: The key as it was when the agents were asked.
+        hold_entries: The current length of the key's history of holds.
+        in_use: The key's current archive records, which list its agents.
+        poll: The agents' signed approvals.
     """
     if hold_entries != target.holds:
         raise QuorumNotReached(

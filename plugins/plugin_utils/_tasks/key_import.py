@@ -96,10 +96,11 @@ def _import_batch(
     groups: list[protocol.FileGroup],
     recovery_groups: tuple[RecoveryGroup, ...],
 ) -> tuple[list[ReportRow], list[str]]:
-    """Archive the keys in one batch of PKCS#12 files, and return the rows for the report, and warnings.
+    """Archive the keys in one batch of PKCS#12 files, and return the rows for the CSV report, and warnings.
 
     Args:
         state: The files' digest at the start, with which the host detects changes during the import.
+        groups: The files, grouped so that those with the same key are together.
     """
     facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
     rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups) for row in facts.results]
@@ -109,7 +110,11 @@ def _import_batch(
         return report_rows, facts.warnings
 
     def send(step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any) -> AnyHostReply:
-        """Run a step of key_archive through the host side of key_import; the facts are already known."""
+        """Send one step of archiving the imported keys to the host, and return its reply.
+
+        The step that examines the keys is answered from an earlier reply. ``relay`` is the step's input, ``predicting``
+        forces check mode, and ``option_overrides["keys"]`` has the keys to process.
+        """
         if step == protocol.FACTS.name:
             return replace(facts, results=list(keys))
         if step in (protocol.SEAL.name, protocol.PROVE.name):
@@ -132,8 +137,8 @@ def _import_batch(
 def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_ListedItem]) -> protocol.FileSelection:
     """Return the request that tells the host which PKCS#12 files to read to load the keys in ``items``.
 
-    It has the files' line numbers in the import list, the groups of files that include them, and ``state``, the digest
-    with which the host detects changed files.
+    It has the files' line numbers in the user's CSV list of files; those of ``groups`` (files that share a key) that
+    include them; and ``state``, the digest with which the host detects changed files.
     """
     lines = {item["line"] for item in items}
     needed_groups = [group for group in groups if lines.intersection(group["lines"])]
@@ -143,9 +148,9 @@ def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_Lis
 def _build_archive_task(
     task: ControllerTask[Any], keys: list[protocol.KeyRow], send: SendStep
 ) -> ControllerTask[archive_protocol.Options]:
-    """Return a task for the module key_archive that archives these imported keys, calling the host with ``send``.
+    """Return a task that makes the module key_archive archive these keys, which come from PKCS#12 files.
 
-    Its options are used only on the controller.
+    ``send`` is the function with which it calls the host. The task's options are not sent to the host.
     """
     options: protocol.Options = task.params
     params = archive_protocol.Options(

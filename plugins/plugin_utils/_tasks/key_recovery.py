@@ -117,9 +117,10 @@ def import_approval_files(
 
 
 def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
-    """Return ``keys`` with the outer, post-quantum encryption removed from the recovery agents' approvals.
+    """Return ``keys`` with the outer, ML-KEM encryption removed from the secret shares that recovery agents provided.
 
-    The host supplies the ML-KEM key, which it has kept since it made the recovery request.
+    ``keys`` has the data for recovering each archived key, by key ID. The host supplies the ML-KEM private key, which
+    it has kept since it requested the recovery.
     """
     if not layered_approvals.has_layers(keys):
         return keys
@@ -188,13 +189,15 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
 def _list_event_keys(
     rows: Sequence[protocol.Row], unclosed: Sequence[str], contents: VaultContents
 ) -> list[tuple[str, str]]:
-    """Return each recovered key that is not in the event log yet, with the agents who approved its recovery.
+    """Return the ID of each recovered key that is not logged yet, with log text on which recovery agents approved.
 
     Args:
-        unclosed: The IDs of the keys that the host has recovered, but not yet recorded in its pending request.
+        rows: The host's result for each key.
+        unclosed: The IDs of the keys that the host has recovered, but not yet marked as done in its recovery request.
+        contents: The archive records and approvals against which the host's report is checked.
 
     Raises:
-        FormatError: The host's report does not match the vault.
+        FormatError: The host's report does not match the central archive.
     """
     approving_agents.require_requested_keys(unclosed, contents.keys)
     claims = []

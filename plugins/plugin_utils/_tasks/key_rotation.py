@@ -155,7 +155,7 @@ def _finish_rotations(
 
 
 def _read_revisions(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None]) -> RevisionsByKey:
-    """Return all revisions of these keys' archive records, by key ID; empty without a vault."""
+    """Return all versions of these keys' records in the central key archive, by key ID; empty if the task has none."""
     if not task.vault:
         return {}
     unique_ids = {key_id for key_id in key_ids if key_id}
@@ -165,7 +165,10 @@ def _read_revisions(task: ControllerTask[protocol.Options], key_ids: Iterable[st
 def _confirm_archives(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.InspectionRow], revisions: RevisionsByKey
 ) -> dict[str, str]:
-    """Check that each new key of a rotation is archived as the encrypted copy that the host's receipt names.
+    """Check that the central archive has an encrypted copy of each new key, before a rotation activates the key.
+
+    The copy must be the one whose digest the host noted when it archived the key. ``rows`` has the host's report on
+    each key, and ``revisions`` the archive records.
 
     Returns:
         By key ID, the digest of that copy.
@@ -205,7 +208,10 @@ def require_archived(rows: Iterable[protocol.InspectionRow], archives: Confirmed
 
 
 def _record_locations(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> list[str]:
-    """Record in the vault the current locations of the new and old keys that are archived, and return warnings."""
+    """After a key rotation, record centrally the path or URI that each archived key now has, and return warnings.
+
+    ``rows`` has the host's result for each rotation, which names the new and the old key.
+    """
     known = lost_keys.find_expected_keys(task.vault, task.host, [], task.expected)
 
     key_ids_by_location = {}
@@ -227,7 +233,8 @@ def _list_replacements(
 ) -> list[tuple[str, str]]:
     """Return the new key's ID and the event log text for each key that a rotation has replaced.
 
-    The text is marked as an unverified claim unless the vault attributes both keys to this host.
+    ``rows`` is the host's own report. The text is therefore labeled as unverified, unless the central key archive also
+    shows that the old and the new key belong to this host.
     """
     key_ids: list[str] = []
     for row in rows:
@@ -245,7 +252,10 @@ def _list_replacements(
 
 
 def _predict_row(row: protocol.InspectionRow) -> protocol.Row:
-    """Predict a key's entry in the module's ``results`` from its state, for check mode or if nothing is due."""
+    """Return the entry of the module's ``results`` that rotating a key would give, from the host's report on the key.
+
+    This is used in check mode, and if no key needs to be changed.
+    """
     will_change = row["state"] in ("ready", "switched")
     return {
         "key": row["key"],

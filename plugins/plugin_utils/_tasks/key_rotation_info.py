@@ -101,9 +101,10 @@ def _ask_acme_servers(
 def _block_shared_keys(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
 ) -> list[protocol.Row]:
-    """Return the results, with the state ``shared`` for each encryption key due for rotation that other hosts also use.
+    """Return the per-key results, with rotation canceled for each encryption key that other hosts also use.
 
-    Such a key is not rotated, unless it is banned as compromised or has the option ``split_shared``.
+    Such a key gets the state ``shared``. It is still rotated if ``history`` lists it as compromised, or if its option
+    ``split_shared`` allows this host to get a key of its own.
     """
     indexes = []
     for index, (row, item) in enumerate(zip(results, task.params["keys"])):
@@ -158,9 +159,9 @@ def _find_known_key_ids(
     rows: Sequence[InspectionRow],
     key_ids: list[str],
 ) -> dict[str, bool]:
-    """Return, for each key ID, whether the host or the vault knows the key.
+    """Return, for each of ``key_ids``, whether the host's report or the central key archive mentions that key.
 
-    A key that was already rotated counts as known, so that a command can be repeated.
+    A key that a rotation has already replaced counts too, so that the command to rotate it can be repeated.
     """
     known_ids = set()
     for row in rows:
@@ -204,11 +205,11 @@ def _describe_lost(
 
 
 def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[InspectionRow]) -> KeyHistory:
-    """Read from the vault how old each key is, and which keys are archived or banned.
+    """Read from the central key archive how old each of a host's keys is, and which are archived or compromised.
 
-    The age comes from this host's archive record or from the key's registration as a signing key. Many hosts write to
-    the vault, so other
-    hosts' records are ignored. A key never counts as older than its file, or it would be due forever.
+    The age comes from this host's archive record, or from the key's entry in the list of signing keys. Other hosts'
+    records are ignored, because many hosts can write to the archive. A key never counts as older than its file, or it
+    would be due for rotation forever.
     """
     keys = {}
     for row in rows:
@@ -248,7 +249,10 @@ def _find_archived_times(
 
 
 def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
-    """Return a list with the time at which a key was registered as a signing key; empty without a valid ``entry``."""
+    """Return a one-item list with the creation time in a key's JSON entry in the central list of signing keys.
+
+    The list is empty if the entry is missing or invalid.
+    """
     if not entry:
         return []
     try:

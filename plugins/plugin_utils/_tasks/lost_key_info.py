@@ -224,11 +224,11 @@ def _find_expected(
 ) -> location_notes.KeyIdsByLocation:
     """Return the IDs of the archived keys that should be on the host, by path or URI.
 
-    Keys that it archived under a former host name are included. The key locations in ``declared`` help to infer that
-    name.
+    Keys that it archived under a former host name are included. ``declared`` has the key paths and URIs that the task
+    lists, which help to infer that name.
 
     Raises:
-        ObjectNotFound: The vault does not know ``former_host``.
+        ObjectNotFound: The key archive does not know the host in the option ``former_host``.
         OptionError: Several former hosts match the key owner.
     """
     current = location_notes.find_expected(task.vault, task.host)
@@ -253,7 +253,10 @@ def _find_expected(
 def _filter_receipt_claims(
     task: ControllerTask[protocol.Options], receipted: Mapping[str, str]
 ) -> location_notes.KeyIdsByLocation:
-    """Return the key IDs by location in a host's archive receipts, except keys that other inventory hosts archived."""
+    """Return the keys that a host claims to have archived, without those that another inventory host has archived.
+
+    Both the claims (``receipted``) and the result map each key's path or URI to its key ID.
+    """
     revisions_by_key = records.read_valid(task.vault, receipted.values())
     other_hosts = set(task.hosts) - {task.host}
     accepted = {}

@@ -93,10 +93,12 @@ def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
 
 
 def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
-    """Store the keys' certificates centrally, and warn of each key that is back although a rotation replaced it.
+    """Check the keys that a host reports against the central key archive, and store their certificates there.
+
+    Return a warning for each key that is in use again although a rotation has replaced it.
 
     Raises:
-        HostFailed: A key is banned as compromised.
+        HostFailed: A key is listed as compromised.
     """
     key_ids = {}
     for row in reply.results:
@@ -150,7 +152,13 @@ def _change_keys(
 def _call_host(
     task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, relay: protocol.ProvisionRequest
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
-    """Have the host provision its keys; repeat the call if it first needs the locations of archived keys."""
+    """Have the host generate, keep, replace or remove its keys, with ``relay`` as additional input.
+
+    The call is repeated if the host first asks for the paths of keys that it has archived.
+
+    Returns:
+        The host's last reply, and ``expected`` (the archived keys that should be on the host) with those keys added.
+    """
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
@@ -167,10 +175,11 @@ def _call_host(
 def _confirm_removals(
     task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.ExpectedKeys
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
-    """Confirm that the keys to destroy are recoverable, if the host asks for that, and let the host continue.
+    """If the host asks before destroying keys, check that the archive can recover them, and let the host continue.
 
     Returns:
-        The host's last reply, and ``expected`` with the missing keys that the host's archive receipts name.
+        The host's last reply, and ``expected`` (the archived keys that should be on the host), extended by the missing
+        keys that the host itself has recorded as archived.
     """
     unconfirmed = _read_unconfirmed(reply)
     if unconfirmed:
@@ -207,7 +216,10 @@ def _write_event(
 
 
 def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str:
-    """Return the text for a changed key in the event log."""
+    """Return the event log text for a key that the task changed: the action, the path or URI, and any key it replaces.
+
+    It replaces a lost key if it was generated where ``expected`` says that an archived key should have been.
+    """
     description = f"{row['action']}: {row['key']}"
     lost_key_id = expected.in_task.get(row["key"])
     if row["action"] == "created" and lost_key_id:
@@ -216,7 +228,10 @@ def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str
 
 
 def _frees_location(row: protocol.Row) -> bool:
-    """Return whether the task emptied the key location or put a new key there, so no archived key is expected."""
+    """Return whether a key's result entry shows that its path or URI is now empty or has a newly generated key.
+
+    An archived key that was there before must then no longer be reported as lost.
+    """
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
 
 

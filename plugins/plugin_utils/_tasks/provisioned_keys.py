@@ -139,9 +139,10 @@ def _run_archive(task: ControllerTask[Options], host: HostPass) -> TaskResult:
 def _run_module(
     task: ControllerTask[Options], host: HostPass, module: str, entry: Callable[..., TaskResult], *known_facts: object
 ) -> TaskResult:
-    """Run a module's controller-side function ``entry`` for its keys, and return its result, even if it fails.
+    """Run another module's controller-side function ``entry`` within this task; return its result, even if it fails.
 
     Args:
+        host: The connection to the host, with the keys that each module must process.
         known_facts: Further arguments of ``entry``, which save it a call to the host.
     """
     if not host.items[module]:
@@ -162,12 +163,18 @@ def _capture_failure(work: Callable[[], TaskResult | None]) -> TaskResult:
 
 
 def _is_fatal(result: TaskResult) -> bool:
-    """Return whether a step failed for another reason than a lost key, after which the other keys continue."""
+    """Return whether a module's result is a failure that must stop the whole task.
+
+    The exception is an archived key that is missing from the host (KeyLost): the other keys are still processed.
+    """
     return bool(result.get("failed")) and result.get("error_class") != KeyLost.__name__
 
 
 def _update_expected(task: ControllerTask[Options], result: TaskResult) -> ControllerTask[Options]:
-    """Return the task with ``expected``, the archived keys that should be on the host, updated after a step."""
+    """Return the task with its cached list of the archived keys that should be on the host brought up to date.
+
+    ``result`` is that of the module that has just run, which may have changed keys or reported some as missing.
+    """
     if task.vault is None:
         return task
     expected = task.expected
@@ -221,7 +228,10 @@ def _combine_results(step_results: Mapping[str, TaskResult]) -> TaskResult:
 
 
 def _select_failures(step_results: Mapping[str, TaskResult]) -> list[TaskResult]:
-    """Return the fatal failures, followed by the first report of lost keys; two modules report the same ones."""
+    """Return the failed module results to report: all that stop the task, and then the first that reports missing keys.
+
+    Only the first is needed, because two modules report the same archived keys as missing from the host.
+    """
     fatal = []
     lost_key_reports = []
     for step in step_results.values():

@@ -94,10 +94,10 @@ _NO_DESTROYER_PROBLEM = (
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Advance the changes of recovery agents by one round, until the archive matches the inventory's recovery groups.
+    """Take the next steps to make the archived keys' recovery agents match those in the inventory.
 
-    Store the agents' replies, carry out the steps that they have approved, and write the letters (task files for
-    agents) that are due next.
+    This takes several runs. Each one stores the agents' replies, carries out the steps that they have approved, and
+    writes the files that ask them for the next steps.
     """
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
@@ -128,12 +128,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _prepare_letters_directory(task: ControllerTask[protocol.Options]) -> str | None:
-    """Return the directory for letters (task files for recovery agents) and their replies.
+    """Return the directory for letters (files that ask a recovery agent to do something) and for their replies.
 
-    Its inbox and outbox are created, except in check mode.
-
-    For an SQLite vault, the default is ``letters`` in the database's directory. For other vaults it is None, and the
-    letters travel only through the vault server.
+    Its inbox and outbox are created, except in check mode. For a key archive in SQLite, the default is ``letters`` in
+    the database's directory. For an archive on a server it is None, and the letters are exchanged only through that
+    server.
     """
     directory = task.params["letters_dir"]
     backend, _space, address = task.vault.address.partition(" ")
@@ -262,9 +261,9 @@ class _Round:
         return f"{addressee.name} was asked to {STEPS[step.name]}: {answer.outcome}"
 
     def record_objections(self) -> None:
-        """Extend the waiting period before an obsolete archive is destroyed, if one of its recovery agents objects.
+        """Record former recovery agents' objections to destroying their old secret shares, and postpone that.
 
-        The agent's reply may have come as a file or through the vault server.
+        An objection may have come as a file, or through the key archive's server.
         """
         if not self._agenda.revision_retirements:
             return
@@ -293,10 +292,9 @@ class _Round:
         self._agenda = self._read_agenda()
 
     def retire_revisions(self) -> None:
-        """Take the next step in destroying obsolete archives whose recovery group has too few agents left.
+        """Take the next step in destroying old secret shares whose own recovery agents are too few to approve that.
 
-        The steps are to ask the current agents for approval, to start a waiting period, and to destroy the old secret
-        shares.
+        The steps are to ask the current agents for approval, to start a waiting period, and to destroy the shares.
         """
         vault = self._task.vault
         changes_before = len(self._change_messages)
@@ -339,7 +337,7 @@ class _Round:
             yield from status.key.revisions
 
     def record_alarms(self) -> None:
-        """Copy alarms about archived keys that sign from the event log into the archive.
+        """Copy the logged alarms that an archived key is used for signing, which is forbidden, into the key archive.
 
         Recovery requests and the messages to recovery agents can then show them.
         """
@@ -349,9 +347,10 @@ class _Round:
         self._has_new_notes |= alarms.add_logged(self._task.vault, archived_alarms)
 
     def close_outdated(self) -> None:
-        """End obsolete waiting periods for destroying old archives, and withdraw outdated write-offs.
+        """Withdraw the records in the key archive that no longer apply.
 
-        A write-off states that nobody can recover a key. It is outdated if the key is recoverable again.
+        These are the waiting periods of destructions of old secret shares that are no longer planned, and an operator's
+        statements that nobody can recover a key, if it is recoverable again.
         """
         vault = self._task.vault
         current_ids = {pending.decision_id for pending in self._agenda.revision_retirements}
@@ -361,9 +360,9 @@ class _Round:
         self._change_messages.extend(messages)
 
     def record_agent_states(self) -> None:
-        """Record which recovery agents are absent, and how far the transfers of secret shares to successors are.
+        """Record which recovery agents are unavailable, and the progress of transferring secret shares to new agents.
 
-        An agent's test of whether they can still decrypt their shares may begin or end an absence.
+        An agent who fails a test of decrypting their shares becomes unavailable; one who passes it is available again.
         """
         vault = self._task.vault
         roster = self._agenda.survey.roster

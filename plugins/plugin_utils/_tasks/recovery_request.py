@@ -198,7 +198,11 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
 def _store_request(
     task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult
 ) -> TaskResult:
-    """Log and store a new recovery request, write the files for offline agents, and return the updated result."""
+    """Log and store a host's request to recover archived keys, if it is new; return the updated task result.
+
+    ``envelope`` is the signed request in base64. If the option ``agent_files`` names a directory, the request is also
+    written there for recovery agents who work offline.
+    """
     request_id = cast(protocol.ReturnValues, result)["request_id"]
     path = paths.recovery_request(request_id)
     # This is checked on every run, because an earlier one may have been interrupted after the host's step.

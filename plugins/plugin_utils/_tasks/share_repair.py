@@ -129,13 +129,11 @@ def _select_revisions_with_group(revisions: list[record.Record], group_id: str) 
 
 
 def _build_replacements(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Replacement]:
-    """Return progress trackers for replacing a lost recovery agent or a whole recovery group.
+    """Return the objects that track the progress of replacing a lost recovery agent or a whole group of agents.
 
-    There is one for each pair of an ID of the lost agent and an ID of the agent who combines the secret shares. The
-    options give the agents by name. If ``successor`` is a new recovery group, its ID takes the place of the lost
-    agent's.
-
-    A name can have several IDs. All names are checked before any secret share is sent.
+    The options name the lost agent and the agent who combines the secret shares. An agent has one ID per encryption
+    key, so there is one object for each pair of their IDs. If ``successor`` is a new group, its ID takes the place of
+    the lost agent's. All names are checked before any secret share is sent.
     """
     members = RecordedMembers(task.vault)
     if isinstance(successor, NewGroup):
@@ -207,9 +205,10 @@ class _Replacement:
         return False
 
     def record_missing_releases(self, revisions: ValidRevisions, rows: list[protocol.Row]) -> None:
-        """Remember which recovery agents have not sent their secret shares for the keys that failed in ``rows``.
+        """Add to ``self.awaited`` the recovery agents who have yet to send their secret shares to this agent.
 
-        This does nothing unless this agent is the one who combines the shares.
+        Only the keys with a problem in ``rows`` (per-key results) count. This does nothing unless this agent is the one
+        who combines the shares to compute those of the new agents.
         """
         if self.own_id != self.recipient_id:
             return
@@ -224,9 +223,10 @@ class _Replacement:
                     self.awaited.add(agent.name)
 
     def index_releases(self, in_use: ValidRevisions) -> None:
-        """Index the secret shares that the other recovery agents in these archive records have sent to this agent.
+        """Build a lookup of the secret shares that other recovery agents have sent to this agent, who combines them.
 
-        This does nothing unless this agent is the one who combines the shares.
+        ``in_use`` has the current archive records, which list these agents. This does nothing if another agent was
+        chosen to combine the shares.
         """
         if self.recipient_id != self.own_id:
             return

@@ -142,10 +142,10 @@ def _take_from_agent_id(
 def _iter_incoming_handovers(
     vault: Vault, own_id: str, predecessor_id: str, signer_ids: set[str]
 ) -> Iterator[tuple[bytes, dict[str, GroupRef]]]:
-    """Yield each signed transfer of secret shares from the recovery agent ``predecessor_id`` to the agent ``own_id``.
+    """Yield each signed message that transfers the secret shares of recovery agent ``predecessor_id`` to ``own_id``.
 
-    Only transfers stored under ``signer_ids`` are read. Each comes with a map from share digest to the share's key ID,
-    archive record number and recovery group name.
+    Only messages stored under the names of the agents ``signer_ids`` are read. Each comes with a map from share digest
+    to the share's key ID, archive record number and recovery group name.
     """
     for signer_id in sorted(signer_ids):
         for _path, envelope, handover in handovers.walk_handovers(vault, paths.handover, own_id, signer_id):
@@ -163,11 +163,11 @@ def _find_predecessor_shares(
 ) -> tuple[set[str], dict[GroupRef, str], set[GroupRef]]:
     """Search all archive records for the secret shares of the recovery agent whom the agent ``own_id`` replaces.
 
-    In the result, a group is identified by key ID, archive record number and recovery group name.
+    In the result, each share is identified by key ID, archive record number and recovery group name.
 
     Returns:
-        The IDs of the agents who may sign the transfer, the digests of the predecessor's encrypted shares by recorded
-        group, and the groups in use for which this agent needs that share.
+        The IDs of the agents who may sign the transfer of these shares, the digest of each encrypted share, and the
+        shares that are still in use and that the new agent needs.
     """
     signer_ids: set[str] = set()
     digests: dict[GroupRef, str] = {}
@@ -261,10 +261,10 @@ def _build_resharing_result(
     inboxes: Collection[IncomingShares],
     awaited: list[str],
 ) -> TaskResult:
-    """Return the task's result after a recovery agent has verified their secret shares for a new recovery group.
+    """Return the task's result after a recovery agent has verified the secret shares sent to them for a new group.
 
-    A rejected share is not a failure if a valid one was also supplied. ``awaited`` names the agents who have yet to
-    accept their shares.
+    ``results`` has an entry for each checked share, and ``inboxes`` all shares that the agent was sent. A rejected
+    share is not a failure if a valid one was also supplied. ``awaited`` names the agents who have yet to accept theirs.
     """
     accepted = {_get_group_ref(row) for row in results if not row["problem"]}
     for inbox in inboxes:
