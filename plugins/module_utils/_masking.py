@@ -81,7 +81,7 @@ def quote_value(value: object) -> str:
 
 
 def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
-    """Yield the name and value of every ``no_log`` option that is set, except dictionaries, which have other specs."""
+    """Yield the dotted name and value of every ``no_log`` option that is set, except those of type ``dict``."""
     for name, option, value in _walk_options(spec, params):
         if option.get("no_log") and option.get("type") != "dict":
             yield name, value

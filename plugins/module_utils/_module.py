@@ -61,7 +61,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     """Run ``flow``, a module's host-side logic, as an Ansible module, and exit.
 
     Args:
-        argument_spec: The module's options; the internal ``step`` and ``relay`` are added here.
+        argument_spec: The module's options; ``step`` (the operation to run) and ``relay`` (its input) are added.
         kwargs: Further arguments of AnsibleModule, such as ``mutually_exclusive``.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -99,12 +99,12 @@ def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:
 
 
 def compute_result_digest(results: object, relay: object) -> str:
-    """Return the digest with which the controller detects that a host's result was altered in transit."""
+    """Hash a host's results and its data for the controller (``relay``), to detect alteration in transit."""
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
 
 
 def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult | dict[str, Any]:
-    """Run a module's host side and return its result, or ``msg`` and ``error_class`` if it raises an exception."""
+    """Return ``flow(task)``, a module's host-side logic; on an exception, return the arguments for ``fail_json``."""
     try:
         require_libraries()
         return _vault_match.run_guarded(flow, task)
@@ -134,6 +134,6 @@ def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskR
 
 
 def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
-    """Return the module's options without secrets and without the internal options ``step`` and ``relay``."""
+    """Return the module's options with secrets masked, and without those that only its action plugin sets."""
     masked = _masking.mask(spec, params)
     return {name: value for name, value in masked.items() if name not in _options.STEP}

@@ -494,5 +494,5 @@ DECLARED_KEYS: ArgumentSpec = {
 
 
 def list_vault_options(spec: ArgumentSpec) -> list[str]:
-    """Return the names of the options that connect to a key archive's store, in order. Hosts never get them."""
+    """Return the names of the options in ``spec`` that connect to the central key archive. Hosts never get them."""
     return [name for name, option in spec.items() if option.get("options") == VAULT["vault"]["options"]]

@@ -133,7 +133,7 @@ def read_expected_keys(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
 
 
 def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
-    """Store a key's new path or URI in each archiving receipt; an empty one means that the key is expected nowhere."""
+    """Store new paths or URIs in the files that confirm keys' archiving; "" means that a key is expected nowhere."""
     changed = {}
     for receipt, key in moves:
         if not receipt:
@@ -145,7 +145,7 @@ def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]
 
 
 def _parse_receipt(content: bytes) -> Receipt:
-    """Parse the JSON of an archiving receipt, in either format version."""
+    """Parse the JSON file that confirms a key's archiving, in either format version."""
     # Canonical JSON sorts members, so the format comes first.
     if content.startswith(f'{{"format":"{_FORMAT_V2}"'.encode()):
         members = canonical.load_object(content, _FORMAT_V2, {**_FIELDS, "place": str})
@@ -156,7 +156,7 @@ def _parse_receipt(content: bytes) -> Receipt:
 
 
 def _dump_receipt(receipt: Receipt) -> bytes:
-    """Serialize an archiving receipt as JSON, in format version 2 if it has the key's path or URI."""
+    """Serialize the confirmation of a key's archiving as JSON, in format version 2 if it has the key's location."""
     members = {"format": _FORMAT_V1}
     if receipt.place is not None:
         members["format"] = _FORMAT_V2
@@ -176,6 +176,7 @@ def _validate_receipt(receipt: Receipt) -> None:
 
 
 def _build_receipt_path(state_dir: str, key_id: str) -> str:
+    """Return the path of the file that confirms a key's archiving."""
     # The key ID becomes a file name, so it must be a digest.
     if not _DIGEST.fullmatch(key_id):
         raise StateError("a key ID is not 64 hex digits")

@@ -96,7 +96,10 @@ class TokenTargets:
     """The items of ``keys`` that are recovered into tokens. It is usable until the tokens are closed."""
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
-        """List the objects on the logged-in tokens, and find the target token for each item of the option ``keys``."""
+        """List the objects on the logged-in PKCS#11 tokens, and find the token into which each key is recovered.
+
+        ``items`` are the module's options for the keys to recover, each with a key ID and the target's PKCS#11 URI.
+        """
         self._tokens = tokens
         for token in tokens.all:
             token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
@@ -141,10 +144,11 @@ class TokenTargets:
         """Test a key that was archived from a token by unwrapping it as a session object in the target token.
 
         On success, the wrapped key is kept for ``write``, which stores it permanently. ``wrapped`` has the key, and
-        each recovery agent's copy of the symmetric session key that wraps it.
+        copies of the symmetric key that wraps it, one from each recovery agent who approved ``request``. ``record`` is
+        the key's archive record, which has its public key and usage.
 
         Raises:
-            OpenError: No agent's session key unwraps the key.
+            OpenError: No agent's copy of the symmetric key unwraps the key.
             WrongKeyRecovered: The unwrapped key is not the requested one.
         """
         target = self._targets[key_id]
@@ -167,7 +171,8 @@ class TokenTargets:
     def wrap_and_verify_key(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
         """Wrap a key that was archived from a file, and test it by unwrapping it as a session object in its token.
 
-        On success, the wrapped key is kept for ``write``, which stores it permanently. The key's plaintext is in this
+        The wrapping key is encrypted to the temporary key that the token generated for the recovery ``request``. On
+        success, the wrapped key is kept for ``write``, which stores it permanently. The key's plaintext is in this
         process, as it was when the file was read.
 
         Raises:
@@ -229,15 +234,16 @@ class TokenTargets:
     def remove_ephemeral_keys(self, token_key: bytes | None) -> None:
         """Remove from the tokens the temporary unwrapping keys of this recovery request and of all expired ones.
 
-        ``token_key`` is the public key of this request's temporary key, or None.
+        ``token_key`` is the public key of this request's temporary key; with None, only expired ones are removed.
         """
         for token in self._tokens.all:
             unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
-        """Return a recovered key's attributes with its final label: the requested one, or else the archived one.
+        """Return a recovered key's PKCS#11 attributes with its label: the requested one, or else the archived one.
 
-        Call this only after the archive record has yielded the right key, because a forged record can name any label.
+        Call this only after the key decrypted from ``record``, its archive record, has proven to be the requested key,
+        because a forged record can name any label.
         """
         target = self._targets[key_id]
         label = target.uri.label or _read_archived_label(record)
@@ -249,7 +255,10 @@ class TokenTargets:
         return replace(new_key, label=label)
 
     def _build_key_attributes(self, key_id: str, record: Record) -> NewKey:
-        """Return the attributes with which the key is unwrapped, with a provisional label."""
+        """Return the PKCS#11 attributes for unwrapping a recovered key into its token, with a provisional label.
+
+        The usage and the public key come from ``record``, the key's archive record.
+        """
         target = self._targets[key_id]
         algorithm = identity.read_algorithm_name(record.public_key)
         if not algorithm.startswith(("rsa-", "ec-p")):
@@ -314,9 +323,10 @@ def _list_private_keys(target: _TokenTarget, key_id: str) -> list[TokenObject]:
 
 
 def _is_incomplete_copy(item: TokenObject, target: _TokenTarget, key_id: str) -> bool:
-    """Return whether an interrupted write of this private key left the object: it has its CKA_ID, but no key material.
+    """Return whether the token object ``item`` is left over from an interrupted write of the private key ``key_id``.
 
-    Another program's unfinished object does not match, and neither does any object that could be a key.
+    Such an object has that key's CKA_ID, but no key material. Another program's unfinished object does not match, and
+    neither does any object that could be a key.
     """
     return leftovers.is_partial_key(item) and item.object_id == _choose_object_id(target, key_id).hex()
 
@@ -340,7 +350,11 @@ def _read_archived_label(record: Record) -> str | None:
 
 
 def _test_unwrapping(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> None:
-    """Unwrap the key as a session object, check that it matches its public key, and destroy the object."""
+    """Unwrap the key as a session object, check that it matches its public key, and destroy the object.
+
+    ``envelope`` is the wrapped private key, ``session_key`` is the symmetric key in the token that unwraps it, and
+    ``new_key`` has the attributes and the expected public key.
+    """
     trial = unwrapping.unwrap_temporarily(session_key, envelope, new_key)
     try:
         _require_possession(trial, new_key.public_key, key_id)
@@ -349,7 +363,10 @@ def _test_unwrapping(envelope: Envelope, session_key: Any, new_key: NewKey, key_
 
 
 def _require_possession(key: TokenObject, public_key: bytes, key_id: str) -> None:
-    """Raise WrongKeyRecovered unless the key answers a fresh decryption or agreement challenge to ``public_key``."""
+    """Raise WrongKeyRecovered unless a private key on a token matches ``public_key``.
+
+    The token must decrypt a fresh random challenge with the key, or perform a key agreement with it.
+    """
     try:
         challenge, expected = possession.generate_challenge(public_key, key_id)
         answer = possession.answer_challenge(card.as_private_key(key), key_id, challenge)

@@ -100,7 +100,7 @@ def plan_files(
 
 
 def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
-    """Return a key's options with ``certificate`` unset if the certificate is to be stored in the key file itself."""
+    """Return a key's options without the certificate's path if the certificate goes into the key file itself."""
     if key_bundles.is_requested(item):
         return {**item, "certificate": None}
     return item
@@ -156,7 +156,11 @@ def _build_certificate_file(
     existing_file: safe_files.ExistingFile | None,
     new_directory: str,
 ) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
-    """Check that ``path`` can be written, and return the PEM file to write there with the file that it replaces."""
+    """Check that ``path`` can be written, and prepare a PEM file with these DER certificates; nothing is written.
+
+    Return the new file and ``existing_file``, which it replaces (None if there is none). ``item`` has the file's owner
+    and group. ``new_directory`` is a directory that will be created later, or an empty string.
+    """
     check_target(path, item, new_directory)
     protection = choose_next_protection(
         existing_file, None, item["owner"], item["group"], new_mode=_CERTIFICATE_FILE_MODE, widest=0o777

@@ -26,6 +26,7 @@ class TargetToken:
     """The token that the keys of a recovery request are recovered into."""
 
     def __init__(self, token: OpenToken) -> None:
+        """Keep the logged-in PKCS#11 token into which archived keys are to be recovered."""
         self._token = token
 
     def has_ephemeral_key(self, public_key: bytes) -> bool:

@@ -31,6 +31,7 @@ def to_der(data: bytes) -> bytes:
 
 class _Reader:
     def __init__(self, data: bytes) -> None:
+        """Start reading BER data."""
         self._data = data
         self._remaining_elements = _MAX_ELEMENTS
 

@@ -54,7 +54,7 @@ def read(data: bytes, tolerant: bool) -> Parts:
 
     Args:
         data: The DER, optionally followed by OpenSSL's trust settings.
-        tolerant: Return None for malformed extensions instead of raising.
+        tolerant: If the extensions are malformed, set the result's ``extensions`` to None instead of raising.
 
     Raises:
         FormatError: The data is neither a certificate nor a CSR.

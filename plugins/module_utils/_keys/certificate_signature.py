@@ -24,7 +24,7 @@ _MIN_DIGEST_SIZE = 28
 
 
 def sign(builder: Any, key: Any) -> Any:
-    """Sign a complete certificate or CRL builder with a cryptography private key or a token key (_tokens/card.py).
+    """Sign a cryptography certificate or CRL builder with a key in memory or on a token; return the signed object.
 
     Raises:
         TokenError: The token does not sign.

@@ -34,7 +34,7 @@ _OID_BY_DIGEST = {
 
 
 def read(parameters: der.Element) -> tuple[str, bytes]:
-    """Return the OID of the curve with these explicit parameters, and their generator, which the caller must check.
+    """Identify an elliptic curve by its explicit parameters; return its OID and their unchecked generator point.
 
     Raises:
         FormatError: The curve is unknown.

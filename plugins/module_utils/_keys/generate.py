@@ -64,6 +64,7 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
 
 
 def _generate_ec_key(algorithm: str) -> Any:
+    """Generate a cryptography private key for a name such as ``ec-p256``."""
     try:
         return ec.generate_private_key(BY_NAME[algorithm].curve())
     # Some systems' OpenSSL lacks the Brainpool curves; the exception depends on the version.
@@ -75,7 +76,7 @@ def _generate_ec_key(algorithm: str) -> Any:
 
 
 def _generate_key(algorithm: str, usage: str) -> PrivateKey:
-    """Generate one key with a keyUsage attribute. A signing key also signs a statement, as proof that it signs."""
+    """Generate a private key with a keyUsage attribute; a signing key comes with a signature that proves it signs."""
     family, _separator, size = algorithm.partition("-")
     key_object: Any
     if family == "rsa":

@@ -87,7 +87,7 @@ def key_id_of_private_key(private_key: Any) -> str:
 
 
 def canonicalize(public_key: bytes) -> bytes:
-    """Return a DER SubjectPublicKeyInfo with RSA as rsaEncryption, or EC uncompressed on a named curve.
+    """Re-encode a DER SubjectPublicKeyInfo: RSA as rsaEncryption, EC as an uncompressed point on a named curve.
 
     See docs/formats.md, "Names".
     """
@@ -201,6 +201,7 @@ def load_curve(curve: str) -> Any:
 
 
 def _uncompress_point(curve: str, point: bytes) -> bytes:
+    """Uncompress an EC point on the curve with this OID."""
     try:
         key = ec.EllipticCurvePublicKey.from_encoded_point(load_curve(curve), point)
     except ValueError as error:
@@ -225,6 +226,7 @@ class _PublicKeyInfo(NamedTuple):
 
 
 def _parse_public_key(public_key: bytes) -> _PublicKeyInfo:
+    """Parse a DER SubjectPublicKeyInfo."""
     algorithm, bits = _require_two_elements(der.read_sequence(public_key))
     oid, parameters, is_canonical = _read_algorithm(algorithm)
     key = bits.bits()
@@ -252,6 +254,7 @@ def _read_algorithm(algorithm: der.Element) -> tuple[str, der.Element | None, bo
 
 
 def _require_two_elements(elements: list[der.Element]) -> list[der.Element]:
+    """Return the list; raise FormatError unless it has two elements."""
     if len(elements) != 2:
         raise FormatError("not a public key")
     return elements

@@ -31,7 +31,10 @@ def load_camellia(key: bytes) -> Any:
 
 
 def _load_algorithm(name: str, key: bytes) -> Any:
-    """Return the named cipher from cryptography's ``decrepit`` package, or else from its original package."""
+    """Return the cryptography library's cipher object with this class name and key.
+
+    Newer versions have legacy ciphers in the package ``hazmat.decrepit``, which is therefore tried first.
+    """
     decrepit = None
     with contextlib.suppress(ImportError):
         from cryptography.hazmat.decrepit.ciphers import algorithms as moved

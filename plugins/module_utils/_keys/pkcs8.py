@@ -58,7 +58,7 @@ class PrivateKeyInfo:
 
     @property
     def allows_everything(self) -> bool:
-        """Whether the key usage attribute has the value that Windows writes for an unrestricted key."""
+        """Whether keyUsage is digitalSignature and dataEncipherment, as Windows marks an unrestricted key."""
         return usage_attribute.allows_everything(self.attributes)
 
 
@@ -132,7 +132,7 @@ def get_algorithm_name(info: PrivateKeyInfo, public_key: bytes) -> str:
 
 
 def extract_public_key(info: PrivateKeyInfo) -> bytes:
-    """Return a private key's canonical DER SubjectPublicKeyInfo. Only key_validation.py proves that they match.
+    """Return a private key's canonical DER SubjectPublicKeyInfo, without proving that a stored one matches.
 
     Raises:
         FormatError: The key is malformed, or its type is unsupported.
@@ -163,7 +163,7 @@ def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
 
 
 def _derive_with_cryptography(info: PrivateKeyInfo) -> bytes:
-    """Derive the public key with cryptography; if it is too old for the type, its error becomes KeyUnreadable."""
+    """Derive a private key's DER SubjectPublicKeyInfo with the cryptography library, which raises if it is too old."""
     key = serialization.load_der_private_key(encode(replace(info, attributes=())), None)
     return key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 

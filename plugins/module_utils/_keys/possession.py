@@ -114,7 +114,7 @@ def check_answer(expected: str, answer: object) -> None:
 
 
 def _find_challenge_type(key: Any, visibility: str) -> str:
-    """Return how a "Public" or "Private" key object proves possession: RSA-OAEP, ECDH, XDH, or "" if it cannot."""
+    """Return a key's proof-of-possession method: RSA-OAEP, ECDH, XDH or ""; ``visibility`` is Public or Private."""
     algorithm = find_by_key(key, visibility)
     return algorithm.challenge if algorithm else ""
 
@@ -130,6 +130,7 @@ def _compute_answer(secret: bytes, key_id: str, nonce: str) -> str:
 
 
 def _build_oaep_padding(key_id: str, nonce: str) -> Any:
+    """Return the RSA-OAEP padding of a proof-of-possession challenge, labelled with key ID and nonce."""
     return padding.OAEP(
         mgf=padding.MGF1(hashes.SHA256()), algorithm=hashes.SHA256(), label=_build_context(key_id, nonce)
     )
@@ -190,6 +191,7 @@ def _generate_ephemeral_key(public_key: Any) -> Any:
 
 
 def _load_public_key(public_key: bytes) -> Any:
+    """Load a DER SubjectPublicKeyInfo as a cryptography object."""
     try:
         return serialization.load_der_public_key(public_key)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
@@ -197,4 +199,5 @@ def _load_public_key(public_key: bytes) -> Any:
 
 
 def _encode_public_key(public_key: Any) -> bytes:
+    """Return a cryptography public key as a DER SubjectPublicKeyInfo."""
     return public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)

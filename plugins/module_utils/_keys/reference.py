@@ -71,10 +71,10 @@ def parse_path(text: str) -> KeyReference:
 
 
 def parse_path_and_name(text: str) -> tuple[str, str]:
-    """Split a reference such as ``/srv/anna.p12#2019`` into the path and the name of a PKCS#12 key, which may be empty.
+    """Split ``/srv/anna.p12#2019`` into the file's path and the name of a key in that PKCS#12 file ("" if none).
 
     Raises:
-        KeyReferenceError: As in ``parse_path``.
+        KeyReferenceError: The path is not the absolute path of a file.
     """
     pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if not pkcs12_match:

@@ -30,7 +30,7 @@ _SIGNING_ATTRIBUTES = ("sign", "sign_recover")
 
 
 def find_usage_of_attributes(attributes: Mapping[str, bool]) -> str | None:
-    """Return the usage that the PKCS#11 attributes of a private key bind it to.
+    """Return the single purpose to which the PKCS#11 attributes of a private key restrict it.
 
     Args:
         attributes: The attributes that the token reports, by lower-case name.
@@ -89,7 +89,7 @@ class UsageIndex:
     """The usages of private key objects by key ID: what any object of a key may do counts for all of them."""
 
     def __init__(self, token_objects: Iterable[TokenObject]) -> None:
-        """Index by key ID what the private key objects may do; they must be fully read, from any tokens."""
+        """Index the usages of these PKCS#11 private keys, from any tokens, by key ID; all attributes must be loaded."""
         self._usages: dict[str, set[str | None]] = {}
         self._only_sign: set[str] = set()
         self._unrestricted: set[str] = set()
@@ -104,9 +104,9 @@ class UsageIndex:
                 self._only_sign.add(item.key_id)
 
     def merge_usages(self, facts: KeyFacts) -> KeyFacts:
-        """Return a key's metadata with the usage that all token objects of this key allow together.
+        """Return a key's metadata with one usage that combines those of all its PKCS#11 objects.
 
-        If they differ, the most restrictive for archiving wins: ``signature``, then ``conflict``, then None (unbound).
+        If they differ, the first of these wins: ``signature``, ``conflict`` (ambiguous), None (still modifiable).
         """
         usages = self._usages.get(facts.key_id, set()) | {facts.bound_usage}
         is_unrestricted = facts.allows_everything or facts.key_id in self._unrestricted

@@ -63,10 +63,10 @@ def prove_match(private: TokenObject) -> None:
 
 
 def require_match(private: TokenObject) -> None:
-    """Raise HalvesDiffer unless a private key on a token matches its public key, as far as this can be determined.
+    """Raise HalvesDiffer unless a private key on a token matches its public key object, as far as this can be tested.
 
-    If the token cannot use the key (X25519, or a PIN for every use) and the user chose its object ID, the public key is
-    trusted (docs/threat-model.md).
+    If the token cannot use the key for a test (it is X25519, or needs a PIN for every use) and the user chose its
+    CKA_ID, the public key is trusted (docs/threat-model.md).
     """
     objects.require_consistent_key(private)
     if (
@@ -87,7 +87,7 @@ def require_match(private: TokenObject) -> None:
 def require_safe_to_destroy(leftover: TokenObject, others: Iterable[TokenObject]) -> None:
     """Raise unless a token object left by an interrupted run can be destroyed without destroying another key.
 
-    On some tokens, such a leftover entry may refer to another object (_tokens/leftovers.py).
+    On some tokens, a half-deleted object's entry may point to the data of another object (_tokens/leftovers.py).
 
     Args:
         leftover: An object whose label marks it as half created (UNFINISHED) or half deleted (REMOVED).
@@ -120,8 +120,8 @@ def _read_content(item: TokenObject) -> bytes | None:
 def flag_mismatch(private: TokenObject) -> TokenObject:
     """Return a token object with ``problem`` set if it is a private key that does not match its public key.
 
-    This is for read-only tasks, so only keys that seem to have been generated here are tested: a card's owner does not
-    expect an inspection to use other keys.
+    The test uses the private key. Since this serves read-only tasks, only keys that this collection seems to have
+    generated are tested: a smart card's owner does not expect an inspection to use their other keys.
     """
     generated_here = len(private.object_id) == _DEFAULT_ID_DIGITS and private.attributes.get("modifiable") is False
     if private.kind != "private_key" or private.problem or private.unfinished or not generated_here:

@@ -52,7 +52,7 @@ _WINDOWS_UNRESTRICTED = frozenset({"digitalSignature", "dataEncipherment"})
 
 
 def encode(usage: str) -> bytes:
-    """Return the DER keyUsage Attribute that binds a key to a usage."""
+    """Return the DER keyUsage Attribute for a key's purpose, such as ``signature``."""
     return der.write(der.SEQUENCE, _OID, der.write(der.SET, _encode_key_usage(USAGE_BITS[usage])))
 
 
@@ -62,7 +62,7 @@ def is_usage_attribute(attribute: der.Element) -> bool:
 
 
 def read(attributes: Sequence[der.Element]) -> str | None:
-    """Return the usage that PKCS#8 attributes bind a key to, ``CONFLICT`` if it is ambiguous, or None."""
+    """Return the purpose in a PKCS#8 key's keyUsage attribute: ``CONFLICT`` if ambiguous, None if none is binding."""
     stated = [attribute for attribute in attributes if is_usage_attribute(attribute)]
     if not stated:
         return None
@@ -76,13 +76,16 @@ def read(attributes: Sequence[der.Element]) -> str | None:
 
 
 def allows_everything(attributes: Sequence[der.Element]) -> bool:
-    """Return whether the only keyUsage attribute has the value that Windows writes for an unrestricted key."""
+    """Return whether the only keyUsage is digitalSignature and dataEncipherment: Windows's mark for "unrestricted"."""
     values = [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)]
     return values == [_WINDOWS_UNRESTRICTED]
 
 
 def _read_foreign_usage(attribute: der.Element) -> str | None:
-    """Return the signing usage or ``CONFLICT`` that another program's keyUsage attribute shows, or else None."""
+    """Return the purpose in a keyUsage attribute that another program wrote, or ``CONFLICT`` if it is ambiguous.
+
+    Return None if it says encryption or "unrestricted", because such a key may still sign.
+    """
     usage = classify_bits(_read_value(attribute))
     if usage in NONSIGNING or allows_everything([attribute]):
         return None
@@ -90,7 +93,7 @@ def _read_foreign_usage(attribute: der.Element) -> str | None:
 
 
 def _read_value(attribute: der.Element) -> frozenset[str]:
-    """Return the bit names in a keyUsage attribute; a malformed one has none, which counts as a conflict."""
+    """Return the names of the bits set in a keyUsage attribute, or an empty set if it is malformed."""
     try:
         _oid, values = attribute.expect(der.SEQUENCE).children()
         (value,) = values.expect(der.SET).children()
@@ -100,7 +103,7 @@ def _read_value(attribute: der.Element) -> frozenset[str]:
 
 
 def classify_bits(bits: frozenset[str]) -> str:
-    """Return the single usage that these keyUsage bits stand for, or ``CONFLICT``."""
+    """Return the purpose, such as ``signature``, that these keyUsage bits stand for; ``CONFLICT`` if no single one."""
     for usage, exact in USAGE_BITS.items():
         if bits == exact:
             return usage

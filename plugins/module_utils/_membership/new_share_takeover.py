@@ -165,9 +165,10 @@ class _NewShareVerifier:
         raise ShareMismatch(f"the new group has no agent {self.keys.name!r} with these keys")
 
     def _decrypt_released(self, group_ref: successions.GroupRef) -> Iterator[Share]:
-        """Decrypt and yield the secret shares of one key and recovery group that others lent this agent to verify.
+        """Decrypt and yield the copies of secret shares that other recovery agents sent this one to verify new shares.
 
-        Who signed them does not matter, because a share's digest shows whether it is correct.
+        ``group_ref`` selects them by key ID, archive record revision and group name. Who signed them does not matter,
+        because a share's digest shows whether it is correct.
         """
         certificate = self.new_group.prover.encryption_certificate
         new_ids = {agent.agent_id for agent in self.new_group.agents}

@@ -121,7 +121,10 @@ def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
 
 
 def _is_intermediate_revision(middle: Record, earlier: Record, later: Record) -> bool:
-    """Return whether an archive record revision has some, but not all, agent changes from ``earlier`` to ``later``."""
+    """Return whether ``middle`` has some, but not all, replacements of recovery agents from ``earlier`` to ``later``.
+
+    All three are revisions of one key's archive record.
+    """
     if middle.sealed_key != later.sealed_key or middle.groups in (earlier.groups, later.groups):
         return False
     if not len(earlier.groups) == len(middle.groups) == len(later.groups):
@@ -149,8 +152,8 @@ def _iter_revision_pairs(revisions: Sequence[Record]) -> Iterator[tuple[Record, 
 def _list_changed_groups(earlier: Record, later: Record) -> list[_GroupChange]:
     """Return the old and new version of each recovery group that differs between two revisions of an archive record.
 
-    Groups differ in their agents or secret shares. The list is empty if the groups also differ in number, name or
-    key-encryption key.
+    A group counts if its agents or secret shares differ. The list is empty if the revisions are not comparable: they
+    have different numbers of groups, or a group's name or key-encryption key has changed.
     """
     if len(earlier.groups) != len(later.groups):
         return []
@@ -288,9 +291,10 @@ def find_successor(
 
 @lru_cache(maxsize=32)  # an envelope has hundreds of shares and up to 600 kB, and is needed again for each key
 def verify_handover_header(envelope: bytes, signing_certificate: bytes) -> HandoverHeader | None:
-    """Verify a signed transfer of secret shares; return who is replaced, by whom, and to whom shares are only lent.
+    """Verify a signed message that transfers secret shares between recovery agents, and return its header.
 
-    Return None if it is malformed or has another signer.
+    The header says who is replaced, by whom, and which agent, if any, gets the shares only to compute or verify others.
+    Return None if the message is malformed or has another signer.
     """
     try:
         handover = Handover.verify(envelope, signing_certificate)

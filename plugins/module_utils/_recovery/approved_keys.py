@@ -224,9 +224,10 @@ def _replace_post_quantum_layer(released: approvals.ReleasedShare, inner: dict[s
 
 
 def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
-    """Look up by digest the data from which the controller has removed the post-quantum (ML-KEM) encryption.
+    """Return ``contents[digest]``: a message whose outer ML-KEM encryption the controller has already removed.
 
-    Raise OpenError if it is missing or does not match ``digest``, unless ``digest`` is empty.
+    Raise OpenError if it is missing or does not hash to ``digest``. An empty ``digest`` means that no message is
+    expected, and is not checked.
     """
     content = contents.get(digest, b"")
     if digest and canonical.hash_bytes(content) != digest:
@@ -317,7 +318,11 @@ def _describe_missing_approvals(group: RecordedGroup, votes: list[_Vote]) -> str
 def _build_recovery_error(
     case: RecoveryInputs, problems: list[KeyopsError], missing_approvals: list[str]
 ) -> KeyopsError:
-    """Return the error for an unrecoverable key. It lists all reasons, and has the class of the last problem."""
+    """Return the error for a key that cannot be recovered, with all reasons in its message.
+
+    ``problems`` are the errors that occurred, and ``missing_approvals`` says which recovery agents have not approved.
+    The error has the class of the last problem, or is QuorumNotReached if there is none.
+    """
     messages = missing_approvals + [str(error) for error in problems]
     reasons = "; ".join(messages) or "the vault has no record of it"
     message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}"

@@ -46,7 +46,9 @@ _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart"}
 
 
 def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
-    """Split the option ``keys`` of the module provisioned_keys into one key list for each module that it runs.
+    """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
+
+    ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
 
     Returns:
         A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
@@ -72,13 +74,14 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
 
 
 def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
-    """Convert the user's list of keys (``keyops_keys``) into the option ``keys`` of one Ansible module.
+    """Convert the user's list of keys (the variable ``keyops_keys``) into the option ``keys`` of one Ansible module.
 
     Only the keys that apply to the module are returned, each with only the options that the module accepts.
 
     Args:
         issuer: The default certificate issuer (issuers.py). A key with an issuer has a certificate.
-        notifies: Whether the module key_services gets all keys, and not only those that name services or files.
+        notifies: Whether the module key_services, which reloads services when keys change, gets all keys, and not only
+            those that name services or files.
 
     Raises:
         OptionError: An item is not a dictionary, or is invalid.
@@ -98,7 +101,8 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
 
     Args:
         issuer: The default certificate issuer.
-        notifies: Whether the module key_services gets all keys, and not only those that name services or files.
+        notifies: Whether the module key_services, which reloads services when keys change, gets all keys, and not only
+            those that name services or files.
     """
     for item in keys:
         _check_option_names(item)
@@ -137,7 +141,10 @@ def _get_suboptions(module: str) -> ArgumentSpec:
 
 
 def _normalize_item(item: DeclaredKey) -> DeclaredKey:
-    """Return a key from the user's list with its option values normalized; an OptionError names the key."""
+    """Validate the options usage, algorithm, state and archive of a key in the user's list.
+
+    Return a copy of the key's options with these four in their standard spelling. An OptionError names the key.
+    """
     try:
         return typed.normalize_declared_key(item)
     except OptionError as error:
@@ -165,9 +172,9 @@ def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
 
 
 def _require_usage(item: DeclaredKey, warn: Warn) -> None:
-    """Refuse a key whose option ``usage`` is empty, and warn if it is missing, unless archiving is turned off.
+    """Raise OptionError if a key's option ``usage`` (its purpose, such as signing) is empty; warn if it is missing.
 
-    Without this check, such a key would silently be left out of the archive.
+    Without this check, such a key would silently be left out of the archive. It is skipped if archiving is turned off.
     """
     if item.get("usage") or item.get("archive") == "never":
         return
@@ -215,7 +222,7 @@ def _derive_csr_options(item: DeclaredKey) -> ModuleItem:
 
 
 def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
-    """Return the options for the module private_key that follow from a key's CSR and archiving settings."""
+    """Return the key generation options (module private_key) that follow from a key's CSR and archiving settings."""
     options: ModuleItem = {}
     request = item.get("request", {})
 
@@ -234,7 +241,7 @@ def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
 
 
 def _derive_rotation_options(item: DeclaredKey) -> ModuleItem:
-    """Return the options for the module key_rotation that state whether a key is archived, and its CSR's path."""
+    """Return two options for the module key_rotation: whether to archive the key, and its CSR's path if it has one."""
     options: ModuleItem = {"archive": item.get("archive") != "never"}
     if "path" in item.get("request", {}):
         options["request"] = item["request"]["path"]

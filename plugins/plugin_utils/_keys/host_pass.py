@@ -80,7 +80,10 @@ class HostPass:
         self._pending_receipts: list[ModuleStep] = []
 
     def bind(self, module: str) -> SendStep:
-        """Return the function with which this module's controller-side code runs its steps on the host, in batches."""
+        """Return a function that runs a step of this Ansible module on the managed host, and returns the host's reply.
+
+        To save round trips, the function batches the step with those of other modules.
+        """
         return partial(self._run_step, module)
 
     def take_inspection(self, module: str) -> AnyHostReply | None:
@@ -91,7 +94,7 @@ class HostPass:
         return self._inspections.pop(module, None)
 
     def exclude_keys(self, keys: Mapping[str, str], modules: Sequence[str]) -> None:
-        """Make these modules skip some keys from now on, and discard all cached reports on the host's state.
+        """Make these Ansible modules skip some private keys from now on, and discard the cached state of the host.
 
         ``keys`` is a mapping whose dictionary keys are the paths or PKCS#11 URIs to skip.
         """
@@ -113,6 +116,7 @@ class HostPass:
         archive receipts is queued for the next call instead.
 
         Args:
+            step: The name of the operation that the module performs on the host; None for its default one.
             relay: The data that is sent to the host with the step.
             predicting: Whether the step runs in check mode.
             option_overrides: Only ``keys`` is used; it replaces the module's list of keys.
@@ -141,7 +145,7 @@ class HostPass:
             self.stored[receipt["key_id"]] = receipt["sealed_key"]
 
     def _build_inspection(self, module: str) -> ModuleStep:
-        """Return the read-only step that reports the host's current state for this module."""
+        """Build the request that makes this Ansible module report the managed host's state without changing it."""
         step, predicts = _INSPECTIONS[module]
         relay = None
         if module == "key_archive":
@@ -149,10 +153,11 @@ class HostPass:
         return ModuleStep(module=module, step=step, relay=relay, predict=predicts)
 
     def _send_batch(self, steps: list[ModuleStep], items: ItemsByModule) -> list[AnyHostReply]:
-        """Run the queued writes of archive receipts and these module steps in one host call; return the steps' replies.
+        """Run several module operations (``steps``) in one call to the managed host, and return their replies.
 
-        The steps after the first only inspect the host, and the replies end before the first of them that fails. Only
-        the key lists in ``items`` are sent, because they contain passphrases.
+        The call first writes any queued receipts, which are files that confirm that a key is archived. The steps after
+        the first only inspect the host, and the replies end before the first of them that fails. ``items`` has each
+        module's list of keys; no other lists are sent, because they contain passphrases.
 
         Raises:
             HostFailed: Writing a receipt, or the first step, failed.

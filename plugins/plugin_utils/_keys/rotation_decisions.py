@@ -82,10 +82,11 @@ def plan(
     """Decide whether a key is due for rotation, and which of the old keys that it replaced may be removed.
 
     Args:
-        row: The host's description of the key, validated by rotation_rows.py, with any ACME renewal information.
+        row: The host's validated description of the key, with any ACME renewal information.
         item: The key's options.
-        history: The archive's data on the host's keys: their generation times, and which are archived or banned.
-        needs_revocation: Copied to the result; it comes from validating the replacement key's certificate, if any.
+        history: The archive's data on the host's keys: their generation times, and which are archived, or banned as
+            compromised.
+        needs_revocation: Whether the replacement key's certificate, if any, must be revoked; copied to the result.
 
     Returns:
         The key's entry in the results of the module key_rotation_info.
@@ -133,9 +134,10 @@ def _find_generation_time(row: InspectionRow, history: KeyHistory) -> datetime.d
 def _plan_predecessor(
     old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
 ) -> OldKeyRow:
-    """Describe an old key that rotation has replaced, for the module's result: does it only sign, and may it go?
+    """Return the module's result for an old key that rotation has replaced.
 
-    ``row`` is the host's description of the current key.
+    It states when the key was replaced, whether it is only a signing key, and whether it is due for removal from the
+    host. ``row`` is the host's description of the current key.
     """
     return {
         "key": old["key"],
@@ -147,12 +149,19 @@ def _plan_predecessor(
 
 
 def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
-    """Return whether a replaced key only signs: the host saw no use for encryption, and it is not archived."""
+    """Return whether an old key that rotation has replaced is only a signing key, and so is not needed to decrypt.
+
+    The host must have found no sign of its use for encryption, and its ID must not be among the ``archived`` key IDs.
+    """
     return old["signs"] and old["key_id"] not in archived
 
 
 def list_warnings(row: InspectionRow, history: KeyHistory) -> Iterator[str]:
-    """Yield a warning for each replaced key on the host that no rotation removes, and the operator must handle."""
+    """Yield a warning for each old key that rotation has replaced, but will never remove from the host.
+
+    These are old signing keys, and old keys whose replacement is missing. ``row`` is the host's description of the
+    current key and its old keys.
+    """
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
@@ -238,9 +247,9 @@ def _is_due_for_removal(
 ) -> bool:
     """Return whether a decryption key that rotation has replaced is due for removal from the host.
 
-    Its retention period must have expired, another key must be in use, and no rotation may be in progress.
-    removal_check.py must also agree. An old signing key is never due: either the rotation's step ``announced``
-    destroys it, or the operator needs it for a rollback.
+    Its retention period must have expired, another key must be in use, and no rotation may be in progress. Further
+    safety checks (removal_check.py) precede the removal. An old signing key is never due: either it is destroyed once
+    the services have loaded the new key, or the operator needs it for a rollback.
     """
     if only_signs(old, history.archived) or not _is_fully_replaced(old, row):
         return False
@@ -248,7 +257,10 @@ def _is_due_for_removal(
 
 
 def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
-    """Return whether a rotation on the host has replaced the old key, another key is in use, and nothing is pending."""
+    """Return whether the rotation that replaced the key ``old`` is finished, and no other rotation is in progress.
+
+    ``row`` is the host's description of the current key, which must exist and differ from the old one.
+    """
     is_idle = row["state"] == "current" and not row["begun"]
     has_other_key = row["key_id"] not in (None, old["key_id"])
     return is_idle and has_other_key and old["replaced"] is not None
@@ -257,7 +269,11 @@ def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
 def _has_retention_expired(
     old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
 ) -> bool:
-    """Return whether a replaced key has outlived the option ``keep`` or the policy's ``recipient_usage_period``."""
+    """Return whether an old key that rotation has replaced has been kept on the host for long enough.
+
+    That is so once the option ``keep`` has elapsed since its replacement, or the policy's maximum period of use for
+    decryption (``recipient_usage_period``) has elapsed since its generation.
+    """
     if criteria.keep and old["replaced"]:
         keep_until = times.add_period(times.parse(old["replaced"]), criteria.keep)
         if keep_until <= criteria.now:

@@ -78,8 +78,8 @@ def check_inspection_rows(
 ) -> list[CheckedRow]:
     """Validate and return the host's description of each key to rotate, with its replacement key and its old keys.
 
-    If a replacement key has a certificate, the result of validating it is added as ``verdict``. An invalid certificate
-    changes the state to ``waiting``.
+    If a replacement key has a certificate, the result of validating it is added as ``verdict``. If it is invalid, the
+    rotation's state becomes ``waiting``: the replacement cannot be put into use yet.
 
     Raises:
         FormatError: The host's reply is malformed.
@@ -93,7 +93,8 @@ def _add_verdict(
 ) -> CheckedRow:
     """Copy the host's description of a key, adding the validation result for its replacement key's certificate.
 
-    This applies only to a replacement that is ``ready`` and has a certificate; an invalid one makes it ``waiting``.
+    This applies only if the replacement is ready for use and has a certificate. An invalid certificate changes the
+    rotation's state from ``ready`` to ``waiting``.
     """
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
@@ -103,7 +104,9 @@ def _add_verdict(
 
 
 def check_result_rows(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
-    """Validate and return the host's per-key results of the key rotation steps ``switch`` and ``announced``.
+    """Validate and return the host's result for each key in the last two steps of a key rotation.
+
+    These steps switch to the new key, and record that the services have loaded it.
 
     Raises:
         FormatError: The results are malformed.
@@ -114,7 +117,7 @@ def check_result_rows(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> 
 def get_next_key_id(row: InspectionRow) -> str:
     """Return the ID of the replacement key from the host's validated description of a key that is being rotated.
 
-    ``check_inspection_rows`` has verified that there is one in the states ``waiting`` and ``ready``.
+    The rotation must be in the state ``waiting`` or ``ready``, in which validation has ensured that there is one.
     """
     return cast(str, row["next_key_id"])
 

@@ -225,8 +225,9 @@ class _AgendaBuilder:
     def _select_changeable_revisions(self) -> ValidRevisions:
         """Return the current revisions of the archive records to which a change of recovery agents applies.
 
-        Left out are keys that were declared unrecoverable, and obsolete archives whose recovery group has lost its
-        quorum. No quorum can transfer their secret shares, and they need no transfer.
+        Left out are keys that the operator has marked as unrecoverable. So are the old copies of keys that were
+        archived again after too many agents were lost. Too few agents remain to transfer their secret shares, and they
+        need no transfer.
         """
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
         changeable: ValidRevisions = {}
@@ -236,10 +237,11 @@ class _AgendaBuilder:
         return changeable
 
     def add_revision_retirements(self) -> None:
-        """Add to the to-do list the destruction of old archives whose recovery group has lost its quorum.
+        """Add to the to-do list the destruction of the old secret shares of keys that were archived a second time.
 
-        The new recovery agents get a letter (a task file), because they must verify their secret shares. All old
-        agents get one too, so that one who is not really lost can object.
+        This applies where too many of the old recovery agents were lost to recover the first copy. The new agents get a
+        letter (a task file), because they must verify their own shares first. All old agents get one too, so that one
+        who is not really lost can object.
         """
         roster = self._survey.roster
         self.agenda.revision_retirements = revision_retirement.read(self._vault, self._obsolete, roster)
@@ -267,9 +269,10 @@ class _AgendaBuilder:
     def add_open_requests(self) -> None:
         """Add the recovery requests and other proposals that await the recovery agents' approval to the to-do list.
 
-        Each awaited agent gets a letter (a task file). The digits that authenticate these letters by telephone are not
-        shown to the operator: any holder of a vault credential can store a request, so the requester must call the
-        agents. The event log's alarms about archived keys that seem to sign are collected too.
+        Each agent who has yet to approve gets a letter (a task file). Agents authenticate it with a code that they hear
+        by telephone. That code is not shown to the operator: any holder of a vault credential can store a request, so
+        the requester must call the agents. This also collects the audit log's warnings that an archived key seems to be
+        used for signing.
         """
         events = activity.read_events(self._vault)
         self.agenda.logged_alarms = alarms.find_in_events(events)
@@ -303,7 +306,7 @@ class _AgendaBuilder:
 
         Args:
             row: The request's ID, the number of approvals that it still needs, and the awaited recovery agents.
-            step_name: What the agents are asked to do: ``approve`` or ``decide``.
+            step_name: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on another proposal.
             title: The request's name in messages.
             playbook: The playbook and arguments to run once it is approved.
         """
@@ -320,7 +323,8 @@ class _AgendaBuilder:
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
         """Add a task letter for each recovery agent who has yet to approve lifting the block on recovering a key.
 
-        ``steps`` are the requests to lift such blocks. Those whose block is gone or has changed are skipped.
+        An archived key is blocked (frozen) when there is proof that it signs. ``steps`` are the requests to lift such
+        blocks. Those whose block is gone or has changed are skipped.
         """
         for step in steps:
             if step.key_id not in self._valid:

@@ -47,7 +47,7 @@ class DesiredGroup:
 
     @property
     def successors(self) -> dict[str, str | None]:
-        """By the name of each departing recovery agent, the replacement whom the inventory names, or None for none."""
+        """Map each departing recovery agent's name to that of their replacement in the inventory, or to None."""
         declared = self.option["successors"] or {}
         successors: dict[str, str | None] = {}
         for departing, successor in declared.items():
@@ -126,7 +126,10 @@ class AgentChange:
         return new_ids - old_ids
 
     def describe(self) -> str:
-        """Describe for the operator who does what in this change of recovery agents, and its security risk."""
+        """Return a text for the operator that says who does what in this change of recovery agents.
+
+        If one agent must combine the secret shares, it warns that their machine could meanwhile decrypt the keys.
+        """
         new_group = self.difference.desired.group
         receiver = self.receiver.name
         key_ids = {key_id for key_id, _number, _group_name in self.difference.group_refs}
@@ -190,10 +193,11 @@ def find_outdated_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevis
 
 
 def explain_unlisted_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevisions) -> tuple[list[str], list[str]]:
-    """Return problem messages and notices about recovery groups that archive records have, but the inventory lacks.
+    """Return (problems, notices): messages about groups of recovery agents that only the archive still lists.
 
-    A group that was dropped from keys that have other groups gets a notice. A group that was renamed is a problem,
-    unless only its name has changed.
+    A group that was dropped from keys that have other groups gets a notice. A group that seems to have been renamed is
+    a problem if its agents or threshold have changed too. ``desired`` has the inventory's groups by name, and
+    ``in_use`` each key's current archive records.
     """
     affected_keys: dict[tuple[str, bool], set[str]] = {}
     for revisions in in_use.values():
@@ -216,7 +220,10 @@ def explain_unlisted_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRe
 def _find_unlisted_groups(
     desired: Mapping[str, DesiredGroup], groups: Sequence[RecordedGroup]
 ) -> list[tuple[str, bool]]:
-    """Describe each of an archive record's recovery groups that the inventory lacks, with whether it seems renamed."""
+    """Return (description, seems renamed) for each group of recovery agents in ``groups`` that the inventory lacks.
+
+    ``groups`` come from one archive record, and ``desired`` has the inventory's groups by name.
+    """
     recorded_names = {group.name for group in groups}
     candidates = [candidate for name, candidate in desired.items() if name not in recorded_names]
 
@@ -298,9 +305,10 @@ def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
 
 
 def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
-    """Raise RecoveryGroupError if another agent than the inventory's ``recipient`` would combine the secret shares.
+    """Raise RecoveryGroupError if a planned change has the wrong recovery agent combine the secret shares.
 
-    The machine that combines them could decrypt every key, so no other agent is substituted.
+    The inventory can name that agent in the option ``recipient``. The machine that combines the shares could decrypt
+    every key, so no other agent is substituted.
     """
     for change in changes:
         if not change.helpers or not change.is_next:
@@ -446,7 +454,10 @@ def check_agent_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
 
 
 def _require_known_names(context: str, option_name: str, names: Iterable[str | None], known: Set[str]) -> None:
-    """Raise RecoveryGroupError for the first agent name in an option that is neither empty nor known."""
+    """Raise RecoveryGroupError for the first agent name in an option that is neither empty nor known.
+
+    ``context`` is the start of the error message.
+    """
     for name in names:
         if name and name not in known:
             remedy = suggest(name, known) or "; correct it, or remove it if that change is complete"

@@ -125,10 +125,11 @@ class ChangeRounds:
         return self._add_receiver_letter(change.receiver, sent_to[change.receiver], equivalents)
 
     def _find_groups_with_same_share(self, group_ref: GroupRef) -> set[GroupRef]:
-        """Return ``group_ref`` and the same key's other groups in which the departing agent has the same secret share.
+        """Find the revisions of a key's archive record in which the departing recovery agent has the same secret share.
 
-        A recovery group is given as (key ID, revision of the archive record, group name). There can be several, because
-        replacing another agent may have added a revision since this change began.
+        ``group_ref`` and each result identify a group of agents as (key ID, revision number, group name); the result
+        includes ``group_ref``. There can be several, because replacing another agent may have added a revision since
+        this change began.
         """
         key_id, _number, _group_name = group_ref
         shares = {}
@@ -181,7 +182,9 @@ class ChangeRounds:
     def _add_receiver_letter(
         self, agent: RecoveryAgent, sent: _SentShares, equivalents: Mapping[GroupRef, set[GroupRef]]
     ) -> bool:
-        """Add a task letter if a new recovery agent has yet to accept secret shares sent to them; return whether so.
+        """Queue a task file (letter) that asks a new recovery agent to accept the secret shares ``sent`` to them.
+
+        Return False, and queue nothing, if they have accepted all of them.
 
         Args:
             equivalents: For each recovery group in this change, the groups in all revisions of the key's archive record
@@ -223,9 +226,10 @@ class ChangeRounds:
     def _read_sent_shares(
         self, path_of: handovers.PathBuilder, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
     ) -> _SentShares:
-        """Read which secret shares ``senders`` have sent to one recovery agent for this change, with valid signatures.
+        """Read which secret shares ``senders`` have sent to one recovery agent for this change of agents.
 
-        ``path_of`` builds the vault paths to read: those of shares to keep, or of shares lent to compute others.
+        Only validly signed messages count. ``path_of`` builds their vault paths, and so selects either the shares that
+        the receiver keeps, or those that the receiver only uses to compute or verify other shares.
         """
         sent = _SentShares()
         signers = {(agent.agent_id, agent.signing_certificate) for agent in senders}

@@ -72,8 +72,8 @@ def add_due_letter(
 def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: LetterScope) -> dict[str, bytes]:
     """Return the objects from the archive vault that a recovery agent needs to do a task offline, sorted by path.
 
-    They are enclosed in the task file (letter) for the agent. This runs the same readers as the agent's machine will,
-    and records every object that they read. ``step`` is the task, and ``scope`` names its keys and signed statements.
+    They are enclosed in the task file (letter) for the agent. To find them, this makes the same vault reads as the
+    agent's machine will make. ``step`` is the task, and ``scope`` names its keys and the signed statements it needs.
     """
     vault = CachingVault(source)
     vault.read(scope.statements)

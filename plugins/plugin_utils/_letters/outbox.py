@@ -43,9 +43,10 @@ class Outbox:
     check_mode: bool
 
     def write(self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
-        """Write the letters (task files for recovery agents) that are due, and withdraw all others.
+        """Write the letters (task files for recovery agents) that are due, and delete the files of all others.
 
-        An unanswered letter stays as it is: keys that were archived since then go into a later letter.
+        The vault's list of open letters is updated to match. An unanswered letter is not rewritten: keys that were
+        archived since it was written go into a later letter.
 
         Args:
             optional: The addressee and task of each letter that needs no reply.

@@ -93,7 +93,10 @@ def _read_message(files: list[str], message_id: bytes) -> Message:
 
 
 def _verify_reply(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
-    """Verify that a recovery agent's reply answers a task letter of this vault, and is signed by its addressee.
+    """Verify and return a recovery agent's reply to a letter (a task file that was sent to them).
+
+    The letter must be stored in this vault, and its addressee must have signed the reply. ``files`` are the paths from
+    which ``message`` was read.
 
     Raises:
         RequestMismatch: The vault never issued the letter.
@@ -134,9 +137,10 @@ def explain_objection(vault: Vault, decline: Reply) -> str | None:
 
 
 def store(vault: Vault, reply: Reply) -> None:
-    """Store a recovery agent's reply in the vault. This is idempotent.
+    """Store a recovery agent's reply to a task in the vault. This is idempotent.
 
-    The enclosed statements, such as approvals, are stored in the order of signing, and then the reply's own outcome.
+    The signed statements in it, such as approvals, are stored first, in the order of signing. The agent's report on
+    whether the task was done, declined or failed is stored last.
     """
     stored_digests: dict[str, set[str]] = {}
     for path, content in reply.message.objects.items():

@@ -50,7 +50,11 @@ def describe(pending: RevisionRetirement, roster: Roster) -> str:
 
 
 def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
-    """Log one step in destroying former recovery agents' secret shares for all affected keys, except in check mode."""
+    """Write an audit log event about one step in destroying former recovery agents' secret shares.
+
+    ``step`` names the step, and is logged for each key in ``pending``. ``outcome`` is ``success`` or ``refused``, and
+    ``detail`` is free text. Nothing is written in check mode.
+    """
     if not log.check_mode:
         keys = [(key_id, step) for key_id in pending.key_ids]
         log.write(RETIRE_REVISION, outcome, keys, detail)
@@ -77,7 +81,11 @@ def start_waiting_period(vault: Vault, log: TaskLog, pending: RevisionRetirement
 
 
 def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
-    """Return whether a declined task letter is a former agent's first objection to destroying the old secret shares."""
+    """Return whether a task that a recovery agent has declined counts as an objection to destroying old secret shares.
+
+    The task must be the vote on the destruction ``pending``, the agent must be one of the shares' former holders, and
+    nobody may have objected before.
+    """
     if pending.wait.objection is not None or declined.step.subject_id != pending.decision_id:
         return False
 
@@ -101,9 +109,9 @@ def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent
 def destroy(
     vault: Vault, destroyer: Vault, log: TaskLog, pending: RevisionRetirement, all_revisions: Iterable[Record]
 ) -> str | None:
-    """Destroy former recovery agents' secret shares, and mark the archive record revisions that list them as retired.
+    """Destroy former recovery agents' secret shares, and mark the archive record revisions that list them as unusable.
 
-    A killed run can be repeated.
+    ``pending`` describes the approved destruction. If the process is killed, it can safely be run again.
 
     Args:
         destroyer: The same vault, with the permission to destroy objects.

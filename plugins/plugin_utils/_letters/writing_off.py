@@ -56,9 +56,10 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
 
 
 def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
-    """Withdraw the "beyond recovery" statement of keys that can be recovered after all; return a sentence for each.
+    """Withdraw the operator's statement that an archived key is beyond recovery, if the key is recoverable again.
 
-    Modules that are not given the recovery groups cannot detect that such a statement no longer counts.
+    Return a message for each such key. ``survey`` has the recoverability of all keys. The withdrawal is stored in the
+    vault, because modules that do not know the current recovery agents cannot tell that the statement is outdated.
     """
     recoverable = {}
     for key_id, status in survey.keys.items():
@@ -78,7 +79,10 @@ def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
 
 
 def _find_unrecoverable_keys(survey: Survey, selector: str) -> list[Recoverability]:
-    """Return the archived keys that match a selector and cannot be recovered. Raise an error if there is none."""
+    """Return the archived keys that match a selector and cannot be recovered. Raise an error if there is none.
+
+    ``selector`` is a search term, such as a key ID, owner or host. ``survey`` has the recoverability of all keys.
+    """
     try:
         matches = key_lookup.find_keys(survey, selector)
     except ObjectNotFound as error:

@@ -115,14 +115,17 @@ class LogVerifier:
             self._digests_by_number[number] = digest
 
     def report_invalid_name(self, path: str) -> None:
-        """Report an entry among the events whose name is not valid for any vault object."""
+        """Record the problem that an object in the audit log has a name that this collection would never write."""
         self._current_object = path
         self._add_problem(
             "stranger", 0, f"{path[:100]!r} is not a valid vault object name; this collection did not write it"
         )
 
     def find_truncations(self, expected: Iterable[Head]) -> Iterator[Problem]:
-        """Yield a problem for each event that was once the last in the log, and is now missing or different."""
+        """Yield a problem for each ``expected`` event that is missing from the audit log, or has another digest.
+
+        Each is the number and digest of an event that was once the last one, so its loss shows that the log was cut.
+        """
         for head in expected:
             if head.number not in self._digests_by_number:
                 yield Problem(
@@ -183,9 +186,10 @@ class LogVerifier:
         self._has_predecessor = False
 
     def _add_problem(self, kind: str, number: int, text: str, context: str = "") -> None:
-        """Record a problem with event ``number`` of the log.
+        """Record a verification problem of the audit log's event ``number``, with the message ``text``.
 
-        Its fingerprint is a digest of ``kind``, the path and content of the object being checked, and ``context``.
+        ``kind`` is a category such as ``broken_chain``. The problem gets a fingerprint that identifies it in later
+        runs: a digest of ``kind``, the path and content of the object being checked, and the extra text ``context``.
         """
         mark = canonical.hash_bytes(f"{kind} {self._current_object} {context}".encode())
         self.problems.append(Problem(kind, number, text, mark))

@@ -65,9 +65,9 @@ def find_migration(vault: Vault) -> moved_vault.Migration | None:
 
 
 def require_not_migrated(vault: Vault) -> None:
-    """Raise VaultMoved if the vault was migrated and therefore accepts no new keys.
+    """Raise VaultMoved if the vault's content was moved to another vault, so that it accepts no new keys.
 
-    Call this before storing a key. It caches the end of the log, which the key's event will need.
+    Call this before storing a key. It also caches the audit log's last event, to which the key's event will be chained.
     """
     end = _refresh_last_event(vault, _last_events.get(vault))
     _raise_if_migrated(moved_vault.detect_migration(vault, end.content))
@@ -96,9 +96,12 @@ def append(
     signing_key: object = None,
     new_keys: bool = False,
 ) -> Head:
-    """Durably append an event, or several if there are many keys, and return the last one's number and digest.
+    """Durably append an event to the vault's audit log, and return its number and digest.
+
+    Many keys are split over several events; the result is then that of the last one.
 
     Args:
+        action: The kind of operation, such as ``archive``.
         outcome: ``success``, ``refused``, ``failed`` or ``alarm``.
         actor: The user who performed the action.
         host: The host for which the action was performed.
@@ -144,7 +147,7 @@ def append(
 
 
 def read_head(vault: Vault) -> Head:
-    """Return the number and digest of the last event, as a writer would find it, without verifying the log."""
+    """Return the number and digest of the last event in the vault's audit log, without verifying the log."""
     end = _find_last_event(vault, Head(0, ZEROS))
     _last_events[vault] = end
     return end.head
@@ -232,7 +235,11 @@ def _cache_last_event(vault: Vault, end: _LastEvent) -> None:
 
 
 def _refresh_last_event(vault: Vault, cached: _LastEvent | None) -> _LastEvent:
-    """Find the log's last event, starting at the latest one that any worker has observed if the vault still has it."""
+    """Find and return the last event in the vault's audit log.
+
+    The search starts at the latest event that this process (``cached``, or None) or another Ansible worker has seen. If
+    there is none, or the vault no longer has it, the search starts at the beginning.
+    """
     number = vault.recall_end(paths.EVENTS)
     if cached:
         number = max(number, cached.head.number)
@@ -252,7 +259,7 @@ def _refresh_last_event(vault: Vault, cached: _LastEvent | None) -> _LastEvent:
 
 
 def _find_last_event_after_conflict(vault: Vault, taken: Head, attempt: int) -> _LastEvent:
-    """Return the event to append to after another writer has claimed an event number first.
+    """Return the audit log event to append to after a concurrent writer has claimed an event number first.
 
     That writer's event is usually the last one, so it is used directly. Every fourth attempt searches for the end of
     the log instead. If the event's object was destroyed, the hash chain skips it.
@@ -268,9 +275,9 @@ def _find_last_event_after_conflict(vault: Vault, taken: Head, attempt: int) -> 
 
 
 def _find_last_event(vault: Vault, start: Head) -> _LastEvent:
-    """Find and read the last event of the unbroken sequence that continues after ``start``.
+    """Find and read the audit log's last event, following consecutive event numbers from the event ``start``.
 
-    If the vault does not have that event's bytes, the result has the digest of ``start``.
+    If that event's content is missing from the vault, the result has its number, but the digest of ``start``.
     """
     number = find_end(vault, start.number)
     content = _read_event_bytes(vault, number) if number else None
@@ -280,7 +287,10 @@ def _find_last_event(vault: Vault, start: Head) -> _LastEvent:
 
 
 def _read_event_bytes(vault: Vault, number: int) -> bytes | None:
-    """Read an event that is known to exist, retrying in case of stale data. Return None if it was destroyed."""
+    """Read an audit log event that is known to exist; return None if its content was destroyed.
+
+    A failed read is retried, because a vault server may briefly return outdated data.
+    """
     path = paths.event(number)
     for pause in _STALE_PAUSES:
         clock.sleep(pause)

@@ -96,7 +96,10 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
 
 
 def list_warnings(vault: Vault) -> list[str]:
-    """Return a warning if the vault was rolled back or the state directory is unreadable; neither stops a recovery."""
+    """Return a warning if the vault was restored to an older state, or if the controller cannot check that.
+
+    The check needs the controller's state directory to be readable. Neither case stops the recovery of a key.
+    """
     try:
         message = explain_rollback(vault)
     except StateError as error:
@@ -121,9 +124,9 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
 
 
 def _find_heads_directory(vault: Vault) -> Path | None:
-    """Return the controller's directory in which a vault's latest log events are noted to detect a rollback.
+    """Return the controller's directory that records this vault's latest audit log events, to detect a rollback.
 
-    Return None if the vault has no events, or is only a recovery request file.
+    Return None if the vault has no events, or is only a file with the data for one recovery request.
     """
     if not vault.address or vault.address.startswith("request_file "):
         return None
@@ -135,12 +138,15 @@ def _find_heads_directory(vault: Vault) -> Path | None:
 
 
 def _hash_vault_address(vault: Vault) -> str:
-    """Return a short hash of the vault's address, which prefixes the files that apply only to that address."""
+    """Return 16 hex digits of the SHA-256 of the vault's address (its path or URL), for use in file names."""
     return canonical.hash_bytes(os.fsencode(vault.address))[:16]
 
 
 def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
-    """Return the log events (number and digest) that this controller has noted for this vault, by the noting file."""
+    """Return the audit log events (number and digest) that the controller has saved to detect a vault rollback.
+
+    Each is saved as one file, whose path is its key in the result.
+    """
     directory = _find_heads_directory(vault)
     if directory is None:
         return {}
@@ -176,6 +182,7 @@ def _remove(files: Iterable[Path]) -> None:
 
 
 def _fsync_directory(directory: Path) -> None:
+    """Flush a directory's entries to disk."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)

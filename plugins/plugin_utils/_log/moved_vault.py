@@ -36,7 +36,10 @@ class Migration:
 
 
 def format_migration_detail(destination: str, source: str, objects: int) -> str:
-    """Return the detail text of the event that records a vault migration."""
+    """Return the description for the audit log event about moving a vault's content to another vault.
+
+    ``destination`` and ``source`` are the vaults' addresses, and ``objects`` is the number of objects copied.
+    """
     return f"to {destination}: {objects} objects, compared; from {source}"
 
 
@@ -67,8 +70,9 @@ def detect_migration(vault: Vault, last_event: bytes | None) -> Migration | None
 def _is_old_vault(address: str, destination: str, source: str) -> bool:
     """Return whether the vault at this address is the old vault of a migration from ``source`` to ``destination``.
 
-    A server can have several names, so a third address with the destination's backend counts as the new vault. Storing
-    a key in the old vault is less harmful than refusing all keys in the new one.
+    A server can have several names, so an address that equals neither counts as the new vault if it has the
+    destination's storage type (SQLite or OpenBao). Storing a key in the old vault is less harmful than refusing all
+    keys in the new one.
     """
     if not address or address == destination:
         return False

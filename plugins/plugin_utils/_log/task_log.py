@@ -51,7 +51,8 @@ class TaskLog:
             action: For example, ``archive``.
             outcome: ``success``, ``refused``, ``failed`` or ``alarm``.
             keys: Pairs of key ID (or the empty string) and detail. Control characters are escaped.
-            new_keys: Whether a migrated vault must refuse the event with ``VaultMoved``.
+            new_keys: Whether the event is about new keys. ``VaultMoved`` is then raised if the vault's content was
+                moved to another vault.
         """
         head = event_log.append(
             self.vault,
@@ -85,7 +86,10 @@ class TaskLog:
 
     @contextmanager
     def refusals_recorded(self, action: str, key_ids: Iterable[str]) -> Iterator[None]:
-        """Log a KeyopsError from the block as an event, except in check mode or without a vault, and re-raise it."""
+        """Write any KeyopsError from the ``with`` block to the audit log as a refusal or failure, and re-raise it.
+
+        The event names ``action`` and ``key_ids``. Nothing is logged in check mode or without a vault.
+        """
         try:
             yield
         except KeyopsError as error:
@@ -103,6 +107,6 @@ def _get_error_class_name(error: KeyopsError) -> str:
 
 
 def _is_refusal(error: KeyopsError) -> bool:
-    """Return whether an error is a deliberate refusal or a recovery error, rather than a technical failure."""
+    """Return whether an error is a deliberate refusal or a failed check in key recovery, not a technical failure."""
     error_class = getattr(_errors, _get_error_class_name(error), None)
     return isinstance(error_class, type) and issubclass(error_class, (Refusal, RecoveryError))

@@ -86,9 +86,10 @@ def _add_missing_absences(vault: Vault, states: Mapping[str, str], certificates:
 
 
 def record_proofs(vault: Vault, roster: Roster) -> bool:
-    """Record recovery agents as absent if their last test of decrypting their shares failed, or as back if it passed.
+    """Mark recovery agents as unavailable or available in the vault, according to their latest self-test.
 
-    This is needed because the vault credential for archiving can read the absences, but not the signed test results.
+    In that test, an agent checks that they can still decrypt their secret shares. The marks are needed because the
+    vault credential for archiving can read them, but not the signed test results. ``roster`` has the agents.
 
     Returns:
         Whether anything was recorded.

@@ -123,5 +123,5 @@ def add_proof(vault: Vault, agent_id: str, envelope: bytes) -> None:
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:
-    """Append an entry to the agent's absence history in the vault."""
+    """Append an entry to the vault's history of whether this recovery agent is lost, has left, or is available."""
     numbered.add(vault, paths.agent_state, {agent_id: lambda _number: content})

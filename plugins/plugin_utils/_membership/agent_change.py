@@ -51,7 +51,10 @@ class _SuccessorTakeover:
         self._statements: dict[successions.StatementKey, list[bytes]] = {}
 
     def add_signers(self, signer_ids: Collection[str]) -> None:
-        """Load the signed statements in which these recovery agents name the successor or send them secret shares."""
+        """Load these recovery agents' signed statements about replacing a departing agent with this successor.
+
+        They name the successor, or send the successor secret shares.
+        """
         self._handover_index.add_signers(signer_ids)
         needed = {(self.successor.agent_id, signer_id) for signer_id in signer_ids}
         unread = needed - self._statements.keys()
@@ -131,9 +134,10 @@ def build_agent_change(
 def _find_share(
     takeover: _SuccessorTakeover, sources: Iterable[Record], group_name: str, departing: RecordedAgent
 ) -> HandedShare | None:
-    """Return a departing recovery agent's secret share as encrypted to their successor, or None.
+    """Return a departing recovery agent's secret share as encrypted to their successor, or None if not transferred.
 
-    It may have been transferred for any of the archive record revisions in ``sources`` that lists that share.
+    ``takeover`` has the shares that the successor has accepted. The share may have been transferred for any of the
+    archive record revisions in ``sources`` that lists it in the group ``group_name``.
     """
     for revision in sources:
         for group in revision.groups:

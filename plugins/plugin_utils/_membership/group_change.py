@@ -184,10 +184,13 @@ class Resharing:
         return None
 
     def _add_agent(self, accepted: _AcceptedShare, is_wrapped: bool, objects: dict[str, bytes]) -> RecordedAgent:
-        """Add a new agent's encrypted share to ``objects``, and return that agent's entry for the archive record.
+        """Return the archive record's entry for a new recovery agent who has accepted a secret share.
+
+        The encrypted share is added to ``objects``, which has the data to store by vault path.
 
         Args:
-            is_wrapped: Whether the key is from a token, so that the entry needs the agent's wrapping certificate.
+            is_wrapped: Whether the key is from a PKCS#11 token. The entry then needs the agent's certificate for
+                RSA key wrapping.
         """
         share = accepted.share
         objects[new_revisions.get_share_path(accepted.agent_id, share)] = share.message

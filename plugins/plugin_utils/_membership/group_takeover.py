@@ -28,7 +28,8 @@ def find_pending_agents(
 ) -> AwaitedAgents:
     """Return the names of the other agents of a new recovery group who have yet to accept their latest secret shares.
 
-    The result has a warning if this agent verifies the new shares, and should therefore have waited for the others.
+    One new agent verifies all the new shares, and must act last. The result has a warning if that is this agent, and
+    others are still pending.
 
     Args:
         own_id: This agent's ID.
@@ -137,8 +138,9 @@ class IncomingShares:
                     yield envelope, pending
 
     def read_released(self, group_refs: list[GroupRef]) -> dict[str, list[str]]:
-        """Return the signed messages in which other agents lend this agent secret shares, to verify the new shares.
+        """Return the signed messages with which other recovery agents sent this one copies of their secret shares.
 
-        Only those for these recovery groups are returned, in base64 and by signer ID.
+        This agent needs the copies to verify a new set of shares. Only the messages for ``group_refs`` (key ID, archive
+        record revision, group name) are returned, in base64 and by signer ID.
         """
         return self._released.read_encoded(group_refs)

@@ -50,9 +50,10 @@ class HandoverState:
 
 
 def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
-    """Return whether the transfer of secret shares to each of these recovery agents is pending, declined or closed.
+    """Return the state of the transfer of secret shares to each of these recovery agents, by agent ID.
 
-    The stored state is updated from the open task letters to the agents, if the vault credential can read them.
+    It is ``pending``, ``declined`` (an agent refused it) or ``closed`` (none is under way). The stored state is updated
+    from the agents' open tasks, if the vault credential can read them.
     """
     if not agent_ids:
         return {}
@@ -69,9 +70,10 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
 
 
 def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], holders: Collection[str]) -> None:
-    """Store for each recovery agent whether a transfer of secret shares to them is pending, declined or closed.
+    """Store in the vault the state of the transfer of secret shares to each of these recovery agents.
 
-    Only states that have changed are written.
+    It is ``pending``, ``declined`` (an agent refused it) or ``closed`` (none is under way). Only states that have
+    changed are written.
 
     Args:
         incoming: The agents who are to receive shares through a change of agents.
@@ -97,9 +99,10 @@ def _append(vault: Vault, agent_id: str, content: bytes) -> None:
 
 
 def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
-    """Return the last stored state of the transfer of secret shares to each agent: pending, declined or closed.
+    """Return the last stored state of the transfer of secret shares to each recovery agent, by agent ID.
 
-    The playbook ``agents`` stores these states. The default is closed.
+    It is ``pending``, ``declined`` (an agent refused it) or, by default, ``closed`` (none is under way). The playbook
+    ``agents`` stores these states.
     """
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
@@ -112,9 +115,11 @@ def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverSta
 
 
 def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:
-    """Return whether the transfer of secret shares to a new recovery agent is now pending, declined or closed.
+    """Return the updated state of the transfer of secret shares to a new recovery agent.
 
-    ``letters`` are the open tasks for agents about it. A decline persists until the old agents have signed after all.
+    ``letters`` are the agents' open tasks for this transfer. The state is ``declined`` if an agent refused one,
+    ``pending`` if there are any, and otherwise ``closed``. If ``previous`` is declined, it stays so until the old
+    agents have signed the transfer after all.
     """
     for sent in letters:
         if sent.answer and sent.state == DECLINED:

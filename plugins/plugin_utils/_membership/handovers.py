@@ -78,7 +78,8 @@ def find_sent_groups(
     Each group is given as (key ID, archive record revision, group name).
 
     Args:
-        path_of: Builds the vault paths: those of shares to keep, or of shares lent to compute others.
+        path_of: Builds the vault paths to read, and so selects either the shares that the receiver keeps, or those that
+            the receiver only uses to compute or verify other shares.
         replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
     group_refs: set[GroupRef] = set()
@@ -91,8 +92,8 @@ def find_sent_groups(
 def add_handovers(vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
     """Store the signed statements with which the recovery agent ``signer_id`` sends secret shares to ``to_id``.
 
-    The first of ``envelopes`` (the result of ``sign_handover``) has no shares and only names the successor. It is
-    stored first, because without it the shares would never count.
+    ``envelopes`` are the statements, and ``path_of`` builds their vault paths. The first has no shares, and only names
+    the agent or group that takes over. It is stored first, because the shares are not valid without it.
     """
     succession, *envelopes_with_shares = envelopes
     successor_id = Handover.read_unverified(succession).successor.agent_id
@@ -112,7 +113,9 @@ def _get_series_prefix(path_of: PathBuilder, to_id: str, signer_id: str) -> str:
 
 
 def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_id: str) -> None:
-    """Store the signed statements with which a recovery agent lends or hands over secret shares to other agents.
+    """Store the signed statements with which the recovery agent ``signer_id`` sends secret shares to other agents.
+
+    A receiver either keeps the shares, or only uses them to compute or verify other shares.
 
     Args:
         relay: The statements in base64 by receiving agent, as ``OutgoingShares.sign`` has returned them.
@@ -129,9 +132,10 @@ def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_i
 
 
 def _read_unverified_header(envelope: bytes) -> successions.HandoverHeader | None:
-    """Return who is replaced, by whom, and to whom shares are lent, from a signed transfer of secret shares.
+    """Parse a signed message that transfers secret shares between recovery agents, and return its header.
 
-    Return None if it is malformed. The signature is not verified.
+    The header says who is replaced, by whom, and which agent, if any, gets the shares only to compute or verify others.
+    Return None if the message is malformed. The signature is not verified.
     """
     try:
         handover = Handover.read_unverified(envelope)
@@ -154,12 +158,15 @@ def add_takeovers(
 
 
 def _bind_signer(path_of: PathBuilder, signer_id: str) -> numbered.PathBuilder:
-    """Return a function that builds the vault paths of this signer's numbered statements."""
+    """Return ``path_of``, which builds the vault path of a signed statement, with its signer argument fixed.
+
+    The returned function takes the ID of the agent or group that the statement is about, and a sequence number.
+    """
     return lambda other_id, number: path_of(other_id, signer_id, number)
 
 
 def _build_content_callback(envelope: bytes) -> Callable[[int], bytes]:
-    """Return a content callback for ``numbered.add`` that gives the same envelope for any sequence number."""
+    """Return a function that ignores its argument, a sequence number, and always returns the bytes ``envelope``."""
     return lambda _number: envelope
 
 
@@ -226,7 +233,8 @@ class HandoverIndex:
     def __init__(self, vault: Vault, path_of: PathBuilder, to_id: str) -> None:
         """Start an empty index of the secret shares that other recovery agents have sent to the agent ``to_id``.
 
-        ``path_of`` builds the vault paths to read: those of shares to keep, or of shares lent to compute others.
+        ``path_of`` builds the vault paths to read, and so selects either the shares that the agent keeps, or those that
+        the agent only uses to compute or verify other shares.
         """
         self._vault = vault
         self._path_of = path_of

@@ -176,9 +176,10 @@ def _parse_handovers(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[
 
 
 def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mapping[str, str]) -> str:
-    """Describe which recovery agents have lent their secret shares to another, who must combine them; or return "".
+    """Return the start of a sentence that says which recovery agents have sent their secret shares to whom to combine.
 
-    The text is the start of a sentence, such as "A, B released shares to C, and C".
+    An example is "A, B released shares to C, and C"; the caller appends what C must do. The text is empty if nobody
+    has. ``statements`` are pairs of signer ID and signed transfer, and ``names`` has the agents' names by ID.
     """
     signers_by_recipient: dict[str, set[str]] = {}
     for signer_id, handover in statements:

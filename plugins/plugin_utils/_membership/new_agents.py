@@ -74,7 +74,7 @@ def _describe_declined(agent: str, detail: str) -> str:
 
 
 def _describe_pending(agent: str) -> str:
-    """Return the warning that archiving gives a new recovery agent secret shares before other agents confirmed them."""
+    """Return the warning that archiving gives secret shares to a new recovery agent whose keys nobody has confirmed."""
     return (
         f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
         "gives them shares of existing keys all the same. Complete the handover with the playbook agents"

@@ -45,7 +45,8 @@ def build_recorded_agent(
     """Return the entry with which an archive record lists a recovery agent.
 
     Args:
-        share_digest: The digest of the share's values.
+        wrapping_certificate: The agent's DER certificate for RSA key wrapping; needed only for keys from tokens.
+        share_digest: The digest of the agent's secret share in plaintext.
         share: The digest of the encrypted share.
     """
     return RecordedAgent(
@@ -76,7 +77,7 @@ def plan(
         in_use: Those of them that no later revision supersedes.
 
     Returns:
-        The module's result for each affected revision that was not completed earlier, the new revisions, and their
+        Three values: a status entry for each affected revision that was not done earlier, the new revisions, and their
         encrypted shares by vault path.
     """
     rows: list[Row] = []

@@ -63,9 +63,9 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
 def check_private_key(
     option: object, items: Sequence[private_key.KeyItem], predicted: _PrivateKeyReply | None = None
 ) -> list[str]:
-    """Check the keys of a private_key task against the policy, and return warnings or raise PolicyRefused.
+    """Check the keys of a key generation task against the security policy; return warnings or raise PolicyRefused.
 
-    For keys on tokens that the policy requires to be archived, this also sets ``archive: required`` in the item.
+    If the policy requires a key on a token to be archived, this also sets the option ``archive: required`` in its item.
 
     Args:
         option: The value of the option ``policy``.
@@ -136,7 +136,7 @@ def _evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Vio
 
 
 def _evaluate_token_options(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
-    """Yield the policy violations in the options ``archive`` and ``request`` (the CSR) of a key on a token."""
+    """Yield the policy violations in the archiving and CSR options of a key that is generated on a PKCS#11 token."""
     usage = item["usage"]
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
@@ -152,9 +152,10 @@ def _evaluate_token_options(policy: Policy, item: private_key.KeyItem) -> Iterab
 
 
 def _require_archivable_token_keys(policy: Policy, items: Iterable[private_key.KeyItem]) -> None:
-    """Change ``archive: possible`` to ``required`` for keys on tokens that the policy requires to be archived.
+    """Set the option ``archive`` to ``required`` for each key on a PKCS#11 token that the policy requires archiving.
 
-    The token then generates the key only if it can be archived.
+    ``items`` are changed in place, where the option is ``possible`` (archive the key if the token allows it). The token
+    then generates the key only if it can be archived.
     """
     for item in items:
         if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
@@ -164,7 +165,7 @@ def _require_archivable_token_keys(policy: Policy, items: Iterable[private_key.K
 
 
 def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
-    """Yield a violation if ``destroy_unarchived`` could destroy a key that the policy requires to be archived."""
+    """Yield a violation if the policy requires archiving a key whose options allow destroying it without an archive."""
     possible_usages = [item["usage"]] if item["usage"] else _NONSIGNING
     for usage in possible_usages:
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
@@ -173,7 +174,10 @@ def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> I
 
 
 def _depends_on_host(policy: Policy, item: private_key.KeyItem) -> bool:
-    """Return whether a policy check of this key needs the host, which may keep an existing key or apply a default."""
+    """Return whether checking a key's options against the policy needs facts from the managed host.
+
+    That is so if the host may keep an existing key, or chooses a default algorithm, file owner or group.
+    """
     if item["state"] == "absent":
         return False
 
@@ -268,7 +272,10 @@ def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Ro
 
 
 def _read_host_facts(facts: csr.KeyItem | csr.Row) -> tuple[str | None, list[str] | None]:
-    """Return the algorithm and keyUsage from the host's result for a CSR; both are None if given the CSR's options."""
+    """Return the key algorithm and the keyUsage bit names that the host reported for a CSR.
+
+    Before the host has been called, ``facts`` has only the task's options for the CSR, and both values are None.
+    """
     row = cast(csr.Row, facts)
     return row.get("algorithm"), row.get("key_usage")
 
@@ -332,6 +339,7 @@ def build_archive_check(option: object) -> Callable[[str | None], ErrorRow | Non
 
 
 def _is_on_token(key_location: str) -> bool:
+    """Return whether a key's location is a PKCS#11 URI rather than a file path."""
     return key_location.lower().startswith("pkcs11:")
 
 

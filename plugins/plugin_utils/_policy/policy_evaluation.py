@@ -212,10 +212,11 @@ def evaluate_post_quantum_layer(
 
 
 def evaluate_cryptoperiod(policy: Policy, usage: str | None, generated: datetime | None, now: datetime) -> Violations:
-    """Evaluate a key's age against ``originator_usage_period`` and, for encryption keys, ``recipient_usage_period``.
+    """Return a violation for each of the policy's cryptoperiods (NIST SP 800-57) that a key has outlived.
 
-    After the first period, no new certificate may be issued for the key. After the second, no host may have the
-    private key.
+    After ``originator_usage_period``, no new certificate may be issued for the key. After ``recipient_usage_period``,
+    which applies to encryption keys, no host may have the private key. If ``generated`` is None, the key's age is
+    unknown, and violates nothing.
     """
     rules = policy.get_rules(usage)
     violations = []
@@ -335,14 +336,18 @@ def _matches_entry(algorithm: str, entry: str) -> bool:
 
 
 def _list_values(rule: Rule | None) -> tuple[str, ...]:
-    """Return the values of a rule that has a list; none if the rule is missing or has a single value."""
+    """Return the items of a policy rule whose value is a list, or ``()`` for any other rule or None."""
     if rule is not None and isinstance(rule.value, tuple):
         return rule.value
     return ()
 
 
 def _build_violation(rule: Rule | None, usage: str | None, text: str, remedy: str, verb: str = "allows") -> Violation:
-    """Build the violation of a rule; ``verb`` introduces the rule's value in the message, as in "at least 3"."""
+    """Build the record of a violated policy rule; ``rule`` must not be None.
+
+    ``usage`` is the key's purpose, or None if unknown. ``text`` states the problem, and ``remedy`` how to solve it.
+    ``verb`` introduces the rule's value in the message, as in "at least 3".
+    """
     if rule is None:
         raise AssertionError("a missing rule cannot be broken")
 

@@ -108,12 +108,12 @@ def _format_errors(option: str, errors: list[policy_schema.SchemaProblem]) -> st
 
 @cache
 def load_profile(name: str) -> Policy:
-    """Return a built-in profile as a policy. Its document is validated by the tests, not here."""
+    """Return the built-in policy (profile) of this name. Its document is validated by the tests, not here."""
     return _build_policy(read_profile(name))
 
 
 def read_profile(name: str) -> dict[str, Any]:
-    """Return the parsed YAML document of a built-in profile."""
+    """Return the parsed YAML document of the built-in policy (profile) of this name."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     text = (_PROFILE_DIRECTORY / f"{name}.yml").read_text("utf-8")
     return yaml.load(text, Loader=loader)  # noqa: S506  # both are safe loaders

@@ -50,6 +50,7 @@ class _Checker:
     """A JSON Schema validator. Each keyword has a method that yields its errors (see ``_KeywordCheck``)."""
 
     def __init__(self, root: Schema) -> None:
+        """Set up a validator for the JSON Schema ``root``, against which ``$ref`` is resolved."""
         self._root = root
         self._keywords: dict[str, _KeywordCheck] = {
             "$ref": self._check_ref,

@@ -83,7 +83,7 @@ def load_with_cryptography(loader_name: str, data: bytes, passphrase: str | None
 
 
 def _decrypt_unknown_scheme(data: bytes, passphrase: str, scheme: str) -> pkcs8.PrivateKeyInfo:
-    """Try other libraries on a PKCS#8 key whose encryption scheme pbes2.py lacks; raise FormatError on failure.
+    """Try other libraries on a PKCS#8 key whose encryption is not implemented here; raise FormatError on failure.
 
     The cryptography library may support the scheme, but its errors do not tell that from a wrong passphrase.
     """

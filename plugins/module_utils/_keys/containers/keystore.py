@@ -66,6 +66,7 @@ class _Reader:
     """A reader for Java's DataInputStream format. Every method raises FormatError if the data is truncated."""
 
     def __init__(self, data: bytes) -> None:
+        """Start reading the bytes of a Java keystore."""
         self._data = data
         self._offset = 0
 

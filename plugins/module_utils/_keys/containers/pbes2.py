@@ -93,7 +93,7 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
     """Return the plaintext of a DER EncryptedPrivateKeyInfo, without checking that it is a key.
 
     Args:
-        limits: The maximum cost of the key derivation, as in ``LIMITS``.
+        limits: The maximum PBKDF2 iterations, scrypt memory in bytes, and scrypt parallelization.
 
     Raises:
         WrongPassphrase: The passphrase is missing or wrong.
@@ -120,6 +120,7 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
 
 
 def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
+    """Decrypt in CBC mode and remove the PKCS#7 padding; raise WrongPassphrase if it is invalid."""
     if len(iv) * 8 != algorithm.block_size:
         raise FormatError("the encrypted key's initialisation vector has the wrong size")
     decryptor = Cipher(algorithm, modes.CBC(iv)).decryptor()
@@ -132,7 +133,10 @@ def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
 
 
 def _read_kdf(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
-    """Parse a KDF's AlgorithmIdentifier, and return a function that derives the key from a passphrase."""
+    """Parse a KDF's AlgorithmIdentifier, and return a function that derives the key from a passphrase.
+
+    ``limits`` are the maximum PBKDF2 iterations, scrypt memory in bytes, and scrypt parallelization.
+    """
     max_iterations, max_memory, max_parallel = limits
     oid, parameters = _read_algorithm(kdf)
     if oid == _PBKDF2:
@@ -186,6 +190,7 @@ def _read_scrypt(
 
 
 def _encode_algorithm(oid: str, parameters: bytes) -> bytes:
+    """Encode a DER AlgorithmIdentifier."""
     return der.write(der.SEQUENCE, der.oid(oid), parameters)
 
 

@@ -116,7 +116,7 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
 
 class _Reader:
     def __init__(self, passphrase: str | None, has_time_left: Callable[[], bool]) -> None:
-        """Start an empty result; ``has_time_left`` is asked before each decryption."""
+        """Start reading a PKCS#12 file; decrypt only with a passphrase, and while ``has_time_left()`` is true."""
         self._passphrase = passphrase
         self._has_time_left = has_time_left
         self._remaining_bags = _MAX_BAGS
@@ -208,6 +208,7 @@ def _read_attributes(bag: der.Element) -> dict[str, bytes]:
 
 
 def _read_octets(element: der.Element) -> bytes:
+    """Return the content of an OCTET STRING."""
     return element.expect(der.OCTET_STRING).body
 
 

@@ -79,6 +79,7 @@ def _decrypt_with_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation,
 
 
 def _remove_padding(padded: bytes) -> bytes:
+    """Remove PKCS#7 padding; raise FormatError if it is invalid."""
     count = padded[-1] if padded else 0
     if not 1 <= count <= _BLOCK_SIZE or padded[-count:] != bytes([count]) * count:
         raise FormatError("the padding is invalid")

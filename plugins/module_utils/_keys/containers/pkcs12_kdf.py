@@ -36,6 +36,7 @@ class Derivation:
     """The KDF for one passphrase (text, or bytes from ``list_encodings``), salt and iteration count."""
 
     def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, hash_name: str) -> None:
+        """Prepare the PKCS#12 KDF; a passphrase in bytes is already encoded."""
         self._hash_name = hash_name
         self._iterations = iterations
         self._block_size = _BLOCK_SIZES[hash_name]
