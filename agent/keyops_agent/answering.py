@@ -57,7 +57,7 @@ def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter,
     """Read a letter (a task sent to a recovery agent) from its files; return it and a vault of the objects it carries.
 
     Args:
-        signed: Receives the statements that the agent later signs and stores in that in-memory vault, by path.
+        signed: Receives, by path, the signed messages, such as approvals, that the agent later stores in that vault.
     """
     try:
         message = _read_message(files)
@@ -78,7 +78,7 @@ def _read_message(files: Sequence[str]) -> armour.Message:
 
 
 def connect_to_vault(path: Path) -> Vault:
-    """Connect to the vault that the variable ``keyops_vault`` in this YAML file describes."""
+    """Read the vault's connection settings from the entry ``keyops_vault`` of a YAML file, and open the vault."""
     # Imported here, so that an agent who answers letter files does not load the optional HTTP client hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -99,9 +99,10 @@ def connect_to_vault(path: Path) -> Vault:
 
 
 def perform_step(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
-    """Do what a recovery agent was asked to, by running the Ansible module that ``question`` names; return its result.
+    """Carry out a task that a recovery agent has agreed to, such as approving a key recovery, and return its result.
 
-    The module's controller code and host code both run in this process.
+    ``question`` names the Ansible module that does the work. Its controller code and host code both run in this
+    process.
 
     Args:
         on_rows: Is called after each call to the host code, with the number of key shares that this call has handled.
@@ -113,9 +114,10 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
     def call_host_side(
         step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
     ) -> AnyHostReply:
-        """Run one step of the module's host code in this process, and return its reply or raise HostFailed.
+        """Run an Ansible module's managed-host code in this process, and return its reply or raise HostFailed.
 
-        ``relay`` is the data that the controller code passes to that step, and ``predicting`` selects check mode.
+        ``step`` names the phase to run, or is None for the default. ``relay`` is its input from the controller code,
+        ``predicting`` selects check mode, and ``option_overrides`` replace module options.
         """
         try:
             outcome = host_side.run(HostTask({**params, **option_overrides}, predicting, step, relay))
@@ -132,7 +134,7 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
 
 
 def explain_failure(result: TaskResult) -> str:
-    """Describe what a module's result reports as failed or left undone of a recovery agent's task, or return ""."""
+    """Return a message on what failed or remains undone according to an Ansible module's result, or "" if nothing."""
     rows: Sequence[_ProblemRow] = result.get("results", ())
     if result.get("failed"):
         problems = _collect_problems(rows)
@@ -164,7 +166,7 @@ def sign_answer(
     Args:
         outcome: Whether the task was done, has failed or was declined.
         reason: The explanation for the letter's sender. It is reduced to one printable line of at most 500 characters.
-        signed: By path, the signed statements that are sent back with the answer, which contains their digest.
+        signed: By path, the agent's signed messages, such as approvals. The answer contains their digest.
     """
     one_line = " ".join(reason.split())
     short_reason = names.escape_controls(one_line)[:500].strip()

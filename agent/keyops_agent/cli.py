@@ -236,7 +236,9 @@ def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Let
 
 
 def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: _AnswerOptions) -> str:
-    """Let a recovery agent perform or decline the task in these letter files, and write the reply into ``output``.
+    """Let a recovery agent perform or decline a task that was sent as ``files``, such as approving a key recovery.
+
+    ``directories`` are the local agents' key directories. The reply is written into the directory ``output``.
 
     Returns:
         A description of what remains undone of the task, or "" if there is nothing.
@@ -266,7 +268,8 @@ def _answer_on_server(
 ) -> str:
     """Let a recovery agent perform or decline a task (a "letter") on the vault server, and store the reply there.
 
-    Without a letter ID or ``--decline``, list the waiting letters instead. ``login`` is the file given as ``--vault``.
+    Without a letter ID or ``--decline``, list the waiting letters instead. ``login`` is the file with the server's
+    connection settings, or None for the default file.
 
     Returns:
         A description of what remains undone of the task, or "" if there is nothing.
@@ -314,7 +317,7 @@ def _answer_interactively(
 
     Args:
         letter_arguments: The command-line arguments that select the letter.
-        signed: The dictionary in which the vault of a letter file collects the statements that the agent signs.
+        signed: Is filled with the agent's signed messages, such as approvals, if the letter came as a file.
         decline: The agent's reason for declining, or None to agree.
         allow_file: Whether a key from a hardware token may be recovered into a file.
 
@@ -431,9 +434,10 @@ def _read_key_settings(path: Path) -> dict[str, str]:
 
 
 def _choose_key_locations(path: Path, settings: dict[str, str], requested: Sequence[tuple[str, str]]) -> dict[str, str]:
-    """Return the path or PKCS#11 URI of each of an enrolling agent's keys, by kind.
+    """Return the path or PKCS#11 URI of each key of a new recovery agent, by kind, such as ``signing``.
 
-    The option ``--key`` overrides the saved settings, which override the default files in the directory ``path``.
+    The (kind, location) pairs in ``requested`` override the saved ``settings``, which override the default files in the
+    directory ``path``.
     """
     locations = {}
     for kind, stem in KEY_KINDS.items():

@@ -87,9 +87,10 @@ def ask(question: str, is_secret: bool = False) -> str:
 
 
 def require_code(caller: str, digest: str) -> None:
-    """Prompt for the 48-digit confirmation code that the person ``caller`` has read out, and check it against a digest.
+    """Prompt for the 48-digit code that the person ``caller`` has read out, and check that it encodes ``digest``.
 
-    Only a typing error may be corrected. A well-formed code that does not match raises RequestMismatch at once.
+    This confirms a request or a public key by telephone. Only a typing error may be corrected: a well-formed code that
+    does not match raises RequestMismatch at once.
     """
     for _try in range(_MAX_ATTEMPTS):
         try:

@@ -64,7 +64,7 @@ def generate_keys(
 
     Args:
         algorithms: The algorithm for each kind of key: ``encryption``, ``signing`` and ``wrapping``.
-        findings: The names of the smart card's security tests that the signing key is allowed to fail.
+        findings: The accepted weaknesses of the signing key's smart card, as names of tests that it may fail.
     """
     safe_files.create_private_directory(str(agent_dir.path))
 
@@ -95,9 +95,10 @@ def generate_keys(
 def _build_key_item(
     agent_dir: AgentDirectory, kind: str, options: AgentKeyOptions, algorithm: str, findings: Sequence[str]
 ) -> key_protocol.KeyItem:
-    """Build the entry of the option ``keys`` with which the module private_key generates one of an agent's keys.
+    """Return the options with which the Ansible module private_key generates one of a recovery agent's keys.
 
-    ``findings`` names the smart card's security tests that the signing key is allowed to fail.
+    ``kind`` is ``encryption``, ``signing`` or ``wrapping``, and ``options`` has the passphrase or PIN. ``findings``
+    lists the accepted weaknesses of the signing key's smart card, as names of tests that it may fail.
     """
     options_by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
     item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
@@ -125,7 +126,10 @@ def _build_key_item(
 
 
 def _build_csr_item(agent_dir: AgentDirectory, kind: str, key_item: key_protocol.KeyItem) -> csr_protocol.KeyItem:
-    """Build the entry of the option ``keys`` with which the module csr writes the CSR for one of an agent's keys."""
+    """Return the options with which the Ansible module csr writes the CSR for one of a recovery agent's keys.
+
+    ``kind`` says which key, such as ``signing``, and ``key_item`` has the options that generated it.
+    """
     spec: Any = _options.CSR_KEYS["keys"]["options"]
     item = cast(csr_protocol.KeyItem, fill_defaults(spec, {}))
     item["key"] = key_item["key"]
@@ -144,7 +148,7 @@ def _build_common_name(agent_dir: AgentDirectory, kind: str) -> str:
 
 
 def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, extension: str = "pem") -> None:
-    """Issue the agent's missing certificates, and generate the post-quantum key if it is missing.
+    """Issue a recovery agent's missing certificates, valid for ``days``, and generate a missing ML-KEM key.
 
     Args:
         extension: The file name extension of the certificates.

@@ -43,9 +43,9 @@ class Summary:
 
 
 def summarize(lines: Iterable[Line]) -> Summary:
-    """Shorten the description of a recovery agent's task to one line of limited length for each string and each list.
+    """Format texts and lists for a terminal as one line each, omitting list entries and text beyond a limit.
 
-    The result also says whether anything was omitted.
+    Return the lines, and whether anything was omitted.
     """
     texts: list[str] = []
     is_cut = False
@@ -67,7 +67,7 @@ def summarize(lines: Iterable[Line]) -> Summary:
 
 
 def expand(lines: Iterable[Line]) -> Iterator[str]:
-    """Yield the complete description of a recovery agent's task, with one line for each entry of a list."""
+    """Yield the terminal lines for texts and lists in full: each text as it is, each list with one line per entry."""
     for line in lines:
         if isinstance(line, str):
             yield line

@@ -114,7 +114,10 @@ def _describe_requester(certificate: bytes) -> str:
 
 
 def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
-    """Return a warning that lists those of the given archived keys that the vault suspects of being used to sign."""
+    """Return a warning that lists those of the given archived keys for which the vault records evidence of signing.
+
+    Recovering such a key could allow forged signatures.
+    """
     entries = [f"key {key_id[:16]} ({reason})" for key_id, reason in alarms.read(vault, key_ids).items()]
     return Listing("ALARM: there is evidence that these keys sign, so recovering them could allow forgery:", entries)
 
@@ -147,7 +150,10 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
 
 
 def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question:
-    """Build the prompt that asks a recovery agent to approve destroying archives or shares, or ending legal holds."""
+    """Build the prompt that asks a recovery agent to approve a request that needs several agents' consent.
+
+    The request is to destroy archived keys or old secret shares of them, or to release legal holds on archived keys.
+    """
     decision = decisions.read(vault, step.subject_id)
     collector = decision_approval.DecisionSummary("")
     decision_statement.require_unexpired(decision)
@@ -230,7 +236,11 @@ class _AffectedGroups:
     """
 
     def __init__(self, vault: Vault, agent_id: str, group_name: str = "") -> None:
-        """Find and describe the recovery groups in use that include this agent or have this name, and their keys."""
+        """Find the recovery groups that include the agent ``agent_id`` or are named ``group_name``, and describe them.
+
+        A recovery group is a set of people (agents) who hold the secret shares of archived keys. Only groups in use
+        count. The description, in ``lines``, also lists their keys.
+        """
         self._agents: dict[str, RecordedAgent] = {}
         latest_revisions: dict[str, Record] = {}
         group_descriptions = set()
@@ -253,7 +263,7 @@ class _AffectedGroups:
         ]
 
     def get_agent(self, agent_id: str) -> RecordedAgent:
-        """Return the agent with this ID from the affected recovery groups, or raise AgentUnknown."""
+        """Return the recovery agent with this ID in the groups whose members change, or raise AgentUnknown."""
         if agent_id not in self._agents:
             raise AgentUnknown("this letter is stale: its agent is no longer in any archive record. Ask the officer")
         return self._agents[agent_id]
@@ -284,8 +294,8 @@ def _build_quorum_warning(agent: RecordedAgent | Successor, own_id: str) -> str:
 def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Question:
     """Build the prompt that asks the recovery agent ``own_id`` to take part in replacing an agent.
 
-    Depending on ``step``, the agent passes their key shares to a successor, accepts shares as the successor, or helps
-    to restore the shares of an agent who is lost.
+    Depending on ``step``, the agent passes their secret shares of archived keys to a successor, accepts shares as the
+    successor, or contributes their own shares to recompute those of an agent who is no longer available.
     """
     successor_option = step.new_agents[0].as_option()
     predecessor_id = own_id if step.name == "hand_over" else step.subject_id
@@ -331,9 +341,10 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
 
 
 def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question:
-    """Build the prompt that asks the recovery agent ``own_id`` to take part in changing a recovery group.
+    """Build the prompt that asks the recovery agent ``own_id`` to help change who can recover archived keys.
 
-    Depending on ``step``, the agent helps to create key shares for the new members or threshold, or accepts new shares.
+    The secrets that protect the keys are split again, for other agents or another threshold. Depending on ``step``, the
+    agent contributes their old shares to that, or accepts new shares.
     """
     group_option = GroupOption(
         name=step.group,

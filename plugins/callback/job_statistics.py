@@ -72,7 +72,7 @@ class CallbackModule(CallbackBase):
         self._write_statistics()
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
-        """Add a task's result to the key archiving statistics if it is relevant, and then rewrite their file.
+        """If a task has archived keys or verified the event log, count its result and rewrite the statistics file.
 
         ``status`` has the flag ``failed`` or ``unreachable`` to add to the result.
         """

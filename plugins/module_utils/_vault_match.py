@@ -30,7 +30,7 @@ MAX_HEADS = 1000
 def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
     """Run ``flow``, a module's code on the host, unless this host's keys were archived in another vault.
 
-    That is checked only if the controller asks. On a mismatch, return the log events that the archive receipts name.
+    That is checked only if the controller asks. On a mismatch, the result lists the log events of their archiving.
     """
     if task.step != STEP:
         return flow(task)
@@ -43,9 +43,10 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
 
 
 def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Sequence[str]]) -> list[tuple[int, str]]:
-    """Return the vault log events (number, digest) that this host's archive receipts name, oldest first.
+    """Return the vault log events (number, digest) at which this host archived its keys, oldest first.
 
-    The list is empty if a receipt matches ``archives``: by key ID, the digests of the vault's encrypted keys.
+    The list is empty if the current vault has one of these keys. ``archives`` has its encrypted keys' digests by key
+    ID.
     """
     state_dir = _receipts.choose_state_dir(state_dir_option)
     if any(_has_receipt(state_dir, key_id, sealed_keys) for key_id, sealed_keys in archives.items()):
@@ -58,7 +59,7 @@ def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Se
 
 
 def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:
-    """Return whether this host's archive receipt for the key names one of these digests of encrypted keys."""
+    """Return whether this host has recorded archiving the key as a ciphertext whose digest is in ``sealed_keys``."""
     try:
         receipt = _receipts.read_receipt(state_dir, key_id)
     except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it

@@ -83,11 +83,11 @@ def opened(requested: Sequence[RequestedKey], lock_directory: str | None = None)
     """Log in to the tokens and yield the requested private keys in order. They are usable until the end of the block.
 
     Args:
-        lock_directory: The state directory whose lock is held during the logins; None if no other process uses the
+        lock_directory: The directory with the lock that serializes logins; None if no other process uses the
             token, as with a personal card.
 
     Raises:
-        OptionError: A key has no PIN or two, or one token has two different PINs.
+        OptionError: Not exactly one PIN is given for a key, or two different PINs for one token.
         TokenError, WrongPin, KeyNotFound, KeyUnreadable (HalvesDiffer): The message begins with the option's name.
     """
     with contextlib.ExitStack() as stack:
@@ -98,7 +98,7 @@ def opened(requested: Sequence[RequestedKey], lock_directory: str | None = None)
 
 
 def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -> Any:
-    """Return the requested private key, after a login to its token unless ``logins`` has one."""
+    """Log in to the key's token, unless ``logins`` has it, and return the private key. ``stack`` ends the session."""
     try:
         pin = _read_pin(key)
         library = libraries.load(str(key.uri.module_path))
@@ -198,7 +198,10 @@ class _Key:
         return TokenError(f"{operation} with the key {self._label!r}: the token returned {describe_error(error)}")
 
     def _try_mechanisms(self, operation: str, *attempts: Callable[[], Any]) -> bytes:
-        """Return the result of the first attempt that succeeds. Tokens reject an unknown mechanism with any error."""
+        """Call the functions, each of which tries one PKCS#11 mechanism, and return the first successful result.
+
+        Tokens reject an unknown mechanism with any error. ``operation`` is for the error message.
+        """
         for attempt in attempts[:-1]:
             with contextlib.suppress(PKCS11Error):
                 return bytes(attempt())
@@ -215,7 +218,7 @@ class _RsaKey(_Key):
         return int(self._public_key.key_size)
 
     def decrypt(self, ciphertext: bytes, padding: Any) -> bytes:
-        """Decrypt with RSA-OAEP, or with PKCS#1 v1.5 for other programs' messages; ``padding`` is cryptography's.
+        """Decrypt on the token with RSA-OAEP or PKCS#1 v1.5, as the cryptography object ``padding`` selects.
 
         Raises:
             ValueError: The padding is invalid, as in cryptography.
@@ -244,6 +247,7 @@ class _RsaKey(_Key):
         label = padding._label or b""
 
         def unpad_on_token() -> Any:
+            """Decrypt with the token's RSA-OAEP."""
             return self._handle.decrypt(
                 ciphertext,
                 mechanism=Mechanism.RSA_PKCS_OAEP,
@@ -252,6 +256,7 @@ class _RsaKey(_Key):
             )
 
         def unpad_in_process() -> Any:
+            """Decrypt with the token's raw RSA, and remove the OAEP padding in Python."""
             block = self._handle.decrypt(ciphertext, mechanism=Mechanism.RSA_X_509, **self._login)
             return _remove_oaep(block.rjust(len(ciphertext), b"\0"), hash_name, label, mask_name)
 
@@ -264,11 +269,13 @@ class _RsaKey(_Key):
         parameters = (Mechanism.SHA256, MGF.SHA256, 32)
 
         def sign_data() -> Any:
+            """Hash and sign the data on the token with RSA-PSS."""
             return self._handle.sign(
                 data, mechanism=Mechanism.SHA256_RSA_PKCS_PSS, mechanism_param=parameters, **self._login
             )
 
         def sign_digest() -> Any:
+            """Hash the data in Python, and sign the digest on the token with RSA-PSS."""
             digest = hashlib.sha256(data).digest()
             return self._handle.sign(
                 digest, mechanism=Mechanism.RSA_PKCS_PSS, mechanism_param=parameters, **self._login

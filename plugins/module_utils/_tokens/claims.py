@@ -27,7 +27,7 @@ _REFUSALS = ("ACTION_PROHIBITED", "AttributeReadOnly", "AttributeSensitive", "At
 
 
 def correct_attributes(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
-    """Return a private or public key's attributes, with MODIFIABLE and SENSITIVE as the token enforces them.
+    """Return a key's attributes, with MODIFIABLE and SENSITIVE corrected by testing what the token really allows.
 
     Args:
         handle: The python-pkcs11 object. In a read-only session, MODIFIABLE stays as reported.

@@ -63,7 +63,7 @@ def check_algorithm(algorithm: str) -> None:
 
 
 def write(session: Any, imported: KeyToImport) -> TokenObject:
-    """Create the key objects and the certificate on the token, and return the private key as read back.
+    """Import a key pair and its certificate into the token, and return the private key as read back from it.
 
     Raises:
         TokenMisbehaved: The token created the key with other attributes. The new objects are destroyed.

@@ -135,7 +135,7 @@ class Draft:
     def __init__(self, session: Any, new: NewKey, signs: bool = False) -> None:
         """Generate a provisional key pair in a writable, logged-in session; ``keep`` makes it permanent.
 
-        With ``signs``, an encryption key can sign its own CSR until then.
+        With ``signs``, an encryption key may sign until then, so that it can sign its own CSR.
 
         Raises:
             AlgorithmError: The token cannot generate such a key.
@@ -237,6 +237,7 @@ class CardDraft(Draft):
 
     @staticmethod
     def _destroy(handle: Any) -> None:
+        """Label a token object as removed, if possible, and destroy it."""
         with contextlib.suppress(PKCS11Error):  # as in ``mark_removed``
             handle[Attribute.LABEL] = REMOVED
         handle.destroy()
@@ -250,7 +251,7 @@ class CardDraft(Draft):
         return handles[0]
 
     def _store(self) -> Pair:
-        """Check the key's attributes and that the card enforces its usage, and then set its ID and label."""
+        """Check a new key pair's attributes and that the card refuses other uses; set its ID and label; return it."""
         self._read_and_check_private_key(self.private)
         failure = probe.check_usage_enforcement(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
         if failure is not None and failure.name not in self.new.accepted:
@@ -324,7 +325,7 @@ def _generate_from_templates(
 
 
 def destroy(pair: Pair) -> None:
-    """Destroy a key pair, the private key first, because the next run removes a public key that is left alone.
+    """Destroy a key pair on a token, private key first: if interrupted, a later run removes the public key.
 
     Raises:
         TokenError: The token refuses.
@@ -344,7 +345,10 @@ def destroy_object(item: TokenObject) -> None:
 
 
 def mark_removed(item: TokenObject) -> None:
-    """Label an object as removed before it is destroyed. A certificate also gets a new ID: cards refuse duplicates."""
+    """Label a token object as removed before it is destroyed, in case that is interrupted.
+
+    A certificate also gets a new ID, because cards refuse duplicates.
+    """
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != REMOVED:
             item.handle[Attribute.LABEL] = REMOVED

@@ -22,10 +22,10 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
 
 
 def is_orphaned_public_key(item: TokenObject, private_ids: set[str], known_id: str = "") -> bool:
-    """Return whether the object is a public key that this collection created, and whose private key is missing.
+    """Return whether the object is a public key that this collection created, with an ID not in ``private_ids``.
 
     Another tool's public key with the same label does not count: only this collection's keys are unmodifiable and have
-    a prefix of their key ID, or ``known_id`` (the user's choice, in hex), as their ID.
+    a prefix of their SHA-256, or ``known_id`` (the user's choice, in hex), as their ID.
     """
     if item.kind != "public_key" or item.object_id in private_ids or item.attributes.get("modifiable", True):
         return False

@@ -123,6 +123,7 @@ def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextMa
 
 
 def _explain_lock_timeout(library: str, holder: str) -> FileError:
+    """Return the error that the process ``holder`` has locked a PKCS#11 library for too long."""
     return FileError(
         f"another process has been using {library} for {_LOCK_TIMEOUT // 60} minutes ({holder}); stop it, and run again"
     )

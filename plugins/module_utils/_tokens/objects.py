@@ -67,7 +67,7 @@ _ALL_ATTRIBUTES = ("CLASS", "LABEL", "ID", "KEY_TYPE", *USES, *PROTECTIONS, *_PU
 
 
 def _index_curves() -> dict[str, str]:
-    """Return the algorithm names by their EC_PARAMS in hex."""
+    """Return the names of the elliptic curve algorithms, by their PKCS#11 EC_PARAMS in hex."""
     curves = {}
     for name, algorithm in BY_NAME.items():
         for parameters in algorithm.parameters:
@@ -227,7 +227,7 @@ def _read_names(handle: Any) -> TokenObject:
 
 
 def _identify(attributes: dict[str, Any]) -> tuple[str, str, str]:
-    """Return an object's kind, label, and ID in hex."""
+    """Return a token object's class (such as ``private_key``), label, and ID in hex."""
     kind = getattr(attributes.get("CLASS"), "name", "unknown").lower()
     label = str(attributes.get("LABEL") or "")
     object_id = bytes(attributes.get("ID") or b"").hex()

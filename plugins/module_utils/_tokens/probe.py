@@ -188,7 +188,7 @@ class _TestKeys:
         )
 
     def provide_ec_key(self, uses: int) -> Any:
-        """Return a new P-256 private key with these capabilities."""
+        """Generate a P-256 test key with the capability flags ``uses``, and return the private key."""
         parameters = self.session.create_domain_parameters(
             KeyType.EC, {Attribute.EC_PARAMS: encode_named_curve_parameters("secp256r1")}, local=True
         )
@@ -254,29 +254,35 @@ def _prepare_key_agreement(key: Any) -> Callable[[], Any]:
 
 
 def _test_signing_key_does_not_decrypt(keys: _TestKeys) -> str:
+    """Check that the token refuses to decrypt with a signing key, and describe the refusal."""
     return _require_refusal("decrypting with an RSA key for signing", _prepare_decryption(keys.signing))
 
 
 def _test_decryption_key_does_not_sign(keys: _TestKeys) -> str:
+    """Check that the token refuses to sign with a decryption key, and describe the refusal."""
     return _require_refusal(
         "signing with an RSA key for decryption", _prepare_signing(keys.decrypting, Mechanism.RSA_PKCS)
     )
 
 
 def _test_signing_key_does_not_agree(keys: _TestKeys) -> str:
+    """Check that the token refuses ECDH with a signing key, and describe the refusal."""
     key = keys.provide_ec_key(MechanismFlag.SIGN | MechanismFlag.VERIFY)
     return _require_refusal("key agreement with a P-256 key for signing", _prepare_key_agreement(key))
 
 
 def _test_agreement_key_does_not_sign(keys: _TestKeys) -> str:
+    """Check that the token refuses to sign with an ECDH key, and describe the refusal."""
     key = keys.provide_ec_key(MechanismFlag.DERIVE)
     return _require_refusal("signing with a P-256 key for key agreement", _prepare_signing(key, Mechanism.ECDSA))
 
 
 def _test_usage_cannot_be_changed(keys: _TestKeys) -> str:
+    """Check that the token refuses to set DECRYPT on an unmodifiable signing key, and describe the refusal."""
     key = keys.signing
 
     def allow_decryption() -> None:
+        """Try to set DECRYPT on the signing key."""
         key[Attribute.DECRYPT] = True
 
     refusal = _require_refusal("changing the usage of a key that is not modifiable", allow_decryption)
@@ -295,6 +301,7 @@ def _test_copies_keep_usage(keys: _TestKeys) -> str:
 
 
 def _test_copies_stay_unextractable(keys: _TestKeys) -> str:
+    """Check that a copy of an unextractable key cannot be extractable, and return how the token prevents it."""
     description = "making an extractable copy of an unextractable key"
     try:
         copy = keys.decrypting.copy({Attribute.EXTRACTABLE: True})
@@ -306,16 +313,19 @@ def _test_copies_stay_unextractable(keys: _TestKeys) -> str:
 
 
 def _test_sensitive_key_is_unreadable(keys: _TestKeys) -> str:
+    """Check that the token refuses to reveal a sensitive key, and describe the refusal."""
     key = keys.decrypting
     _require_refusal("reading a prime of a sensitive key", lambda: key[Attribute.PRIME_1])
     return _require_refusal("reading the private exponent of a sensitive key", lambda: key[Attribute.PRIVATE_EXPONENT])
 
 
 def _test_unextractable_is_not_wrapped(keys: _TestKeys) -> str:
+    """Check that the token refuses to wrap an unextractable key, and describe the refusal."""
     return _test_not_wrapped(keys, keys.decrypting, "wrapping an unextractable key")
 
 
 def _test_wrap_with_trusted_is_enforced(keys: _TestKeys) -> str:
+    """Check that the token refuses to wrap a WRAP_WITH_TRUSTED key with an untrusted key, and describe the refusal."""
     key = keys.wrap_with_trusted
     if not _require_possible("reading WRAP_WITH_TRUSTED", lambda: key[Attribute.WRAP_WITH_TRUSTED]):
         raise _NotEnforced("a key generated with WRAP_WITH_TRUSTED does not have that attribute")
@@ -323,7 +333,7 @@ def _test_wrap_with_trusted_is_enforced(keys: _TestKeys) -> str:
 
 
 def _test_not_wrapped(keys: _TestKeys, key: Any, description: str) -> str:
-    """Check that the token refuses to wrap the key with every mechanism that works for an extractable key."""
+    """Check that the token refuses to wrap ``key`` with every mechanism that works, and describe the refusal."""
     refusal = ""
     for mechanism, parameter in _list_wrapping_mechanisms():
         wrap = partial(expose_all_operations(keys.wrapping).wrap_key, mechanism=mechanism, mechanism_param=parameter)

@@ -27,11 +27,12 @@ _FIELDS = {"asked": dict, "findings": list}
 
 
 def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str, update_cache: bool) -> list[Finding]:
-    """Return which key attributes the token enforces, from the cache or by testing the token.
+    """Return the results of testing which key restrictions a token enforces, from the cache or by running the tests.
 
     Args:
         session: A writable session in which the user is logged in.
         library: The path of the PKCS#11 library.
+        state_dir: The directory that contains the cache.
         update_cache: Whether to write new results to the cache.
 
     Raises:
@@ -55,7 +56,10 @@ def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str,
 
 
 def _build_cache_key(library: str, facts: TokenFacts) -> dict[str, object]:
-    """Return the properties of the token and its library file for which cached results are valid."""
+    """Return the token's identity and versions, and its library's path, size and modification time.
+
+    Cached results of testing the token are valid only while these stay the same.
+    """
     status = os.stat(library)
     return {
         "serial": facts.serial,

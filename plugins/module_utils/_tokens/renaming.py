@@ -68,7 +68,8 @@ def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> 
     """Give a key pair on a token its new label, and leave no copy under the old one.
 
     If the token can copy objects (``can_copy``), the pair is duplicated under the new label and the original is
-    destroyed. Otherwise the label is changed in place.
+    destroyed. Otherwise the label is changed in place. ``spec`` has the pair and the new label; ``token_label`` names
+    the token in messages.
 
     Raises:
         TokenError, NotWrappable: The token refuses. The key still has its old label.

@@ -148,6 +148,7 @@ def _explain_wrong_pin(before: TokenFacts, token: Any, user_type: str) -> str:
 
 
 def _explain_how_to_unlock(user_type: str) -> str:
+    """Return advice on how to unlock a token after too many wrong PINs."""
     if user_type == USER:
         return "its security officer can set a new PIN"
     return "only the vendor's reset procedure can unlock it"

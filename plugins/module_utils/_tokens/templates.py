@@ -75,7 +75,7 @@ def find_faults(
     unwraps: bool | None = False,
     sealed: bool = True,
 ) -> list[str]:
-    """Return how a private key's attributes differ from those that its usage requires.
+    """Return a message for each attribute of a private key that is wrong for ``usage``, such as ``signature``.
 
     Args:
         attributes: The key's boolean PKCS#11 attributes, by lower-case name.
@@ -106,7 +106,7 @@ def find_faults(
 def check(
     key: TokenObject, usage: str, extractable: bool | None = None, unwraps: bool = False, sealed: bool = True
 ) -> None:
-    """Raise TokenMisbehaved unless a private key, as read back from the token, has the attributes of its usage.
+    """Raise TokenMisbehaved unless a private key on a token has the right attributes for ``usage``.
 
     ``extractable`` (None for either) and ``unwraps`` are the required values; ``sealed`` means unmodifiable.
     """

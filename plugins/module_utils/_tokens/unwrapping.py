@@ -101,9 +101,9 @@ class Envelope:
 
 
 def generate_ephemeral_key(session: Any, nonce: str, expires: str) -> tuple[bytes, str]:
-    """Generate on the token the temporary RSA key pair through which archived keys are recovered into it.
+    """Generate a temporary RSA key pair on the token, with which archived keys are later unwrapped into the token.
 
-    The pair belongs to one recovery request, and its private key can only unwrap.
+    The pair belongs to one request to recover keys, and its private key can only unwrap.
 
     Args:
         session: A writable session in which the user is logged in.
@@ -195,7 +195,9 @@ def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) 
 def remove_ephemeral_keys(
     token_objects: Collection[TokenObject], now: datetime.datetime, public_key: bytes | None = None
 ) -> None:
-    """Destroy recovery requests' temporary key pairs that have expired, are incomplete, or have this public key.
+    """Destroy the temporary RSA key pairs that were generated on a token for unwrapping recovered keys.
+
+    Only pairs that have expired by ``now``, are incompletely written, or have the given ``public_key`` are destroyed.
 
     Raises:
         TokenError: The token refuses.
@@ -222,7 +224,7 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
     """Unwrap an AES session key into the token with RSA-OAEP, and return its handle. The key can only unwrap.
 
     Args:
-        ephemeral_key: The handle of the recovery request's ephemeral private key.
+        ephemeral_key: The handle of the temporary RSA private key to which the session key was wrapped.
 
     Raises:
         OpenError: The session key cannot be unwrapped.
@@ -251,7 +253,9 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
 
 
 def unwrap_temporarily(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:
-    """Unwrap a private key as a temporary session object, so that the caller can check that it is the expected key.
+    """Unwrap a private key into the token as a session object, and return it so that the caller can identify it.
+
+    ``envelope`` holds the key, wrapped under the AES key ``session_key``. ``new`` has its label, ID and usage.
 
     Raises:
         OpenError: The wrapped key is invalid, or the token cannot unwrap it.
@@ -263,9 +267,10 @@ def unwrap_temporarily(session_key: Any, envelope: Envelope, new: NewKey) -> Tok
 def restore(
     session: Any, session_key: Any, envelope: Envelope, new: NewKey, check: Callable[[TokenObject], None]
 ) -> None:
-    """Store a wrapped private key and its public key on the token, with the attributes that the usage requires.
+    """Unwrap a private key into the token permanently, and store its public key with it.
 
-    After any of the errors below, the new objects are destroyed.
+    ``envelope`` holds the key, wrapped under the AES key ``session_key``. ``new`` has its label, ID and public key, and
+    the usage that determines its attributes. After any of the errors below, the new objects are destroyed.
 
     Args:
         check: A function that raises RecoveryError unless the stored key is the expected one.
@@ -292,7 +297,10 @@ def restore(
 
 
 def _unwrap_to_token(session_key: Any, envelope: Envelope, new: NewKey) -> Any:
-    """Unwrap a private key as a permanent token object, and return its handle."""
+    """Unwrap a private key as a permanent token object, and return its handle.
+
+    ``envelope`` holds the key, wrapped under the AES key ``session_key``. ``new`` has its label, ID and usage.
+    """
     try:
         return _unwrap(session_key, envelope, new, store=True)
     except OpenError as error:
@@ -301,7 +309,11 @@ def _unwrap_to_token(session_key: Any, envelope: Envelope, new: NewKey) -> Any:
 
 
 def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> Any:
-    """Unwrap a private key with the first mechanism that works, as a token object (``store``) or a session object."""
+    """Unwrap a private key with the first mechanism that works, and return its handle.
+
+    ``envelope`` holds the key, wrapped under the AES key ``session_key``. ``new`` has its label, ID and usage. With
+    ``store``, it becomes a permanent token object, and otherwise a session object.
+    """
     template = {getattr(Attribute, name): DEFAULT for name in _INAPPLICABLE_USES}
     template.update(templates.build_private_template(new.usage, new.extractable))
     template[Attribute.TOKEN] = store

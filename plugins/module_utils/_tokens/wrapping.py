@@ -98,7 +98,7 @@ class Wrapper:
         )
 
     def wrap_to(self, session_key: Any, public_key: bytes) -> tuple[str, bytes]:
-        """Wrap the session key to an RSA key (DER SubjectPublicKeyInfo); return the OAEP hash and the ciphertext.
+        """Wrap an AES key with RSA-OAEP to a DER public key; return the OAEP hash's name and the ciphertext.
 
         Raises:
             NotWrappable: The token cannot wrap keys with RSA-OAEP.
@@ -194,7 +194,7 @@ def _wrap(session_key: Any, handle: Any, mechanism: Any) -> bytes:
 
 
 def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
-    """Raise NotWrappable unless the token can wrap this key for archiving. The wrapped key is discarded."""
+    """Raise NotWrappable unless the token can wrap this key. ``label`` and ``name`` name token and key in messages."""
     Wrapper(session, label).wrap(handle, name)
 
 
@@ -206,7 +206,7 @@ def build_oaep_arguments(hash_name: str) -> dict[str, Any]:
 
 
 def list_unwrap_mechanisms(wrapping: str) -> Iterator[Any]:
-    """Yield the PKCS#11 mechanisms that may unwrap a key in this wrapping format."""
+    """Yield the PKCS#11 mechanisms that may unwrap a key in a format such as ``aes-kwp``."""
     for name, mechanism, _size in _FORMATS:
         if name == wrapping and hasattr(Mechanism, mechanism):
             yield getattr(Mechanism, mechanism)

@@ -47,7 +47,9 @@ class Extension:
 
 
 def read(item: ContentOptions | PartialContentOptions, usage: str) -> tuple[Extension, ...]:
-    """Return the sorted CSR extensions that a key's optional ``tls_feature`` and ``extensions`` request.
+    """Return the sorted CSR extensions that the options ``tls_feature`` and ``extensions`` in ``item`` request.
+
+    ``usage`` is the key's purpose, which must be ``authentication`` for a TLS feature.
 
     Raises:
         OptionError: An extension is not allowed, or is not valid DER.

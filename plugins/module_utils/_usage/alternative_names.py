@@ -67,7 +67,7 @@ def parse(text: str) -> x509.GeneralName:
 
 
 def format_name(name: x509.GeneralName) -> str:
-    """Format a subject alternative name in the syntax of the option, or with ``repr`` if its type has none."""
+    """Format a subject alternative name like ``DNS:example.com``, or with ``repr`` if its type is unsupported."""
     if isinstance(name, x509.OtherName):
         return _format_other_name(name.type_id.dotted_string, name.value)
     kinds = {x509.DNSName: "DNS", x509.RFC822Name: "email", x509.UniformResourceIdentifier: "URI", x509.IPAddress: "IP"}

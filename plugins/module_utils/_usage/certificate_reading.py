@@ -142,7 +142,7 @@ def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
 
 
 def _is_ca(extensions: dict[str, bytes]) -> bool:
-    """Return the CA flag of basicConstraints. If it is unreadable, return True, the safe assumption for archiving."""
+    """Return the CA flag of basicConstraints. If it is unreadable, return True, which assumes that the key signs."""
     try:
         fields = der.read_sequence(extensions.get(_BASIC_CONSTRAINTS, b"\x30\x00"))
     except FormatError:

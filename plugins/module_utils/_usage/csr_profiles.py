@@ -89,7 +89,7 @@ class Content:
         return self.purposes == (_TIME_STAMPING,) and (_EXTENDED_KEY_USAGE, True) in self.extensions
 
     def describe(self) -> ContentFacts:
-        """Return the CSR's public content for task results and diffs."""
+        """Return the CSR's key ID, names, usages and extensions for task results and diffs, without secrets."""
         return {
             "key_id": self.key_id,
             "subject": self.subject.rfc4514_string(),
@@ -111,7 +111,9 @@ def parse_names(item: NameOptions) -> tuple[x509.Name, tuple[str, ...]]:
 def build_desired_content(
     item: ContentOptions | PartialContentOptions, usage: str, key_id: str, algorithm: str
 ) -> Content:
-    """Return the CSR content that an item of the option ``keys`` requests for a key.
+    """Return the subject and extensions that a key's CSR should have, from the key's module options in ``item``.
+
+    ``usage`` is the key's single purpose, such as ``signature``, and determines the key usage extension.
 
     Raises:
         OptionError: An option is invalid, or not allowed for the key's usage.
@@ -161,10 +163,10 @@ def build_desired_content(
 
 
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
-    """Return the CSR content without the alternative names that were derived from email addresses in the subject.
+    """Return the CSR content without the alternative names that were copied from email addresses in the subject.
 
-    Releases of this collection up to commit 0a87812 created CSRs without them. A token may hold such a CSR and be
-    unable to sign another.
+    Names that the key's options (``item``) list explicitly are kept. This serves to recognize CSRs of releases up to
+    commit 0a87812, which did not copy the addresses: a token may hold such a CSR and be unable to sign another.
     """
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content
@@ -309,7 +311,10 @@ def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
 def _read_additional_extensions(
     csr: x509.CertificateSigningRequest, critical: dict[str, bool]
 ) -> tuple[Extension, ...]:
-    """Return the CSR's extensions other than key usages, alternative names and basic constraints."""
+    """Return the CSR's extensions other than key usages, alternative names and basic constraints.
+
+    ``critical`` has the critical flag of each of the CSR's extensions, by OID.
+    """
     oids = critical.keys() - set(_STANDARD_EXTENSIONS)
     if not oids:
         return ()

@@ -82,7 +82,8 @@ def search(
     Args:
         directories: Absolute paths that the user names. They are searched recursively.
         key_directories: The directories of the keys. They are searched first, without their subdirectories.
-        exported: The SHA-256 of files that this host exported, which hide nothing. Iterated only if needed.
+        exported: The SHA-256 of PKCS#12 files that this host wrote itself. They are not reported as unreadable
+            although they are encrypted. Iterated only if needed.
         known_pkcs12_digests: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
         max_files: The limit for all directories together.
         skipped: The paths, with resolved directories, of files that the caller reads itself.
@@ -152,9 +153,10 @@ class _Collector:
         self._seconds_left = float(_MAX_SECONDS)
 
     def build_findings(self) -> Findings:
-        """Return the certificates found, the messages about skipped files, and the unreadable possible certificates.
+        """Return the result of a directory search for certificates.
 
-        The first and the last are sorted by path, because an error message may quote their first entry.
+        It has the certificates, messages about skipped files, and the unreadable files that may be certificates. The
+        certificates and the files are sorted by path, because an error message may quote the first one.
         """
         certificates = sorted(self._certificates, key=lambda facts: facts.source)
         problems = list(dict.fromkeys(self._problems))
@@ -190,9 +192,10 @@ class _Collector:
             )
 
     def report(self, problems: list[str], directory: str, remedy: str | None) -> None:
-        """Record messages about files in a directory that could not be searched for certificates.
+        """Record messages (``problems``) about files in a directory that could not be searched for certificates.
 
-        With a ``remedy`` (advice for the user), they also prevent archiving the keys in that directory.
+        If ``remedy`` (advice for the user) is given and the directory holds private keys, these keys cannot be
+        archived, because such a file could be a certificate that lets them sign.
         """
         self._problems += problems
         if remedy and directory in self.key_directories:
@@ -200,7 +203,10 @@ class _Collector:
                 self._unreadable.append(UnreadableEvidence(directory, text, remedy))
 
     def _extract_certificates(self, file: directory_walk.File) -> Iterator[bytes | embedded.Damaged]:
-        """Yield a file's DER certificates and damaged parts. Set aside PKCS#12 data that cannot be decrypted."""
+        """Yield the DER certificates in a file, and a ``Damaged`` marker for each unreadable part that may be one.
+
+        PKCS#12 data that no well-known passphrase decrypts is remembered, to be reported after the search.
+        """
         for piece in embedded.find(file.content):
             if not isinstance(piece, embedded.EncryptedPkcs12):
                 yield piece
@@ -258,7 +264,10 @@ def _truncate_problems(problems: list[str]) -> tuple[str, ...]:
 
 
 def _tolerate_missing_directory(directory: str) -> bool:
-    """Return whether a directory is missing. Only check mode allows that, since an earlier task may create it."""
+    """Return whether a directory to search is missing; outside check mode, raise OptionError if it is.
+
+    Check mode allows it, since an earlier task may create the directory.
+    """
     if os.path.isabs(directory) and not os.path.lexists(directory):
         _predictions.raise_unless_check_mode(OptionError(f"search: {directory!r} {NOT_A_DIRECTORY}; create it first"))
         return True

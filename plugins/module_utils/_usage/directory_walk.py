@@ -124,6 +124,7 @@ class Walk:
         """Configure a directory walk.
 
         Args:
+            bounds: The limits on the number of files, the time, and crossing into other file systems.
             wants: Decides from a file's first ``HEAD_SIZE`` bytes and its name whether to read and yield it. Fewer
                 bytes are the whole file.
             every_name: Whether to read a file under each of its names, and follow links to files in other directories.
@@ -146,7 +147,7 @@ class Walk:
         self.complete = True
 
     def run(self, flat: Iterable[str] = (), deep: Iterable[str] = ()) -> Iterator[WalkItem]:
-        """Yield the directories' relevant files, reports of unreadable paths, and counts of skipped links and mounts.
+        """Walk directories; yield the files that pass the filter, read errors, and counts of skipped links and mounts.
 
         A missing directory counts as empty.
 
@@ -183,12 +184,15 @@ class Walk:
             yield Unreadable(self._overflowed_directory, f"{format_path(self._overflowed_directory)}: {text}", True)
 
     def _is_within_limits(self) -> bool:
-        """Return whether the walk is within its file and time limits, and schedule the next check."""
+        """Return whether the directory walk is within its file and time limits; note at which file to check again."""
         self._next_limit_check = min(self.files + _FILES_BETWEEN_CHECKS, self._limits.max_files)
         return self.files < self._limits.max_files and time.monotonic() < self._limits.deadline
 
     def _stop_at_limit(self, directory: str, text: str) -> Unreadable:
-        """Mark the directory walk as incomplete, and return ``text`` as a report that names the file or time limit."""
+        """Mark the directory walk as incomplete, and return a report that ``directory`` was not read completely.
+
+        The report's message is ``text``, followed by the limit that was reached: the number of files, or the time.
+        """
         self.complete = False
         reason = (
             self._limits.max_files_message if self.files >= self._limits.max_files else self._limits.deadline_message
@@ -347,6 +351,7 @@ class Walk:
 
 
 def _describe_read_error(directory: str, name: str, error: OSError) -> Unreadable:
+    """Return a report that the file ``name`` in a directory could not be read, with the reason."""
     return Unreadable(directory, f"{format_path(os.path.join(directory, name))}: not looked at, {error.strerror}")
 
 

@@ -76,12 +76,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def check_archivable(evidence: Evidence) -> str:
-    """Check that nothing shows that a key can sign, so that it may be archived; return its encryption usage.
+    """Check that nothing shows that a key signs, which forbids archiving; return key_transport or key_agreement.
 
-    ``evidence`` has the key's type, stated usages, certificates, CSRs and SSH files.
+    ``evidence`` has the key's type, the usage stored in it or given in the task, its certificates, CSRs and SSH files.
 
     Raises:
-        ArchiveRefusal: The subclass of the first step that fails.
+        ArchiveRefusal: The subclass of the first check that fails.
     """
     _check_key_type(evidence)  # 1
     _check_not_ssh_key(evidence)  # 2, 3
@@ -97,9 +97,9 @@ def check_archivable(evidence: Evidence) -> str:
 
 
 def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | None:
-    """Return why a key could not be archived even if the usage stored in it were ignored, or None.
+    """Return the error that forbids archiving a key even if its own usage attributes are ignored, or None.
 
-    If a token allows a key every operation, only such a refusal is a sign that the key is used for signing.
+    Some tokens allow every key to sign, so only other evidence, such as a certificate, shows that it is a signing key.
     """
     declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
     facts = replace(evidence.facts, bound_usage=None)
@@ -111,7 +111,7 @@ def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | N
 
 
 def check_declared_usage(name: str, usage: str | None) -> None:
-    """Raise SigningUsageRefused if a key that is to be generated and archived is declared with a signing usage."""
+    """Raise SigningUsageRefused if the task gives a signing ``usage`` for the key ``name``, which is to be archived."""
     if usage is not None:
         _refuse_signing_usage(name, "the declared usage", usage)
 
@@ -120,7 +120,7 @@ def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
     """Refuse to archive a key that the vault lists as a signing key, or else has frozen (blocked from recovery).
 
     Args:
-        registered: Whether the key is in the signing register.
+        registered: Whether the vault lists the key as a signing key.
         frozen: The reason why the key is frozen, or None.
 
     Raises:
@@ -165,7 +165,7 @@ def _check_not_ssh_key(evidence: Evidence) -> None:
 
 
 def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
-    """Return the usages that the key, the task, the host's archive receipt and the key type state, by source."""
+    """Return a key's usage according to each source: its attributes, the task, an earlier archiving, and its type."""
     stated = {
         "the usage in the key itself": evidence.facts.bound_usage,
         "the declared usage": evidence.declared_usage,
@@ -176,7 +176,10 @@ def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
 
 
 def _determine_usage(evidence: Evidence) -> str:
-    """Return the key's usage; refuse one that signs, is unknown or ambiguous, or does not suit the algorithm."""
+    """Return key_transport or key_agreement as the usage of a key to archive, or raise ArchiveRefusal.
+
+    A usage is refused if it signs, is unknown or ambiguous, or does not suit the algorithm.
+    """
     stated = _list_stated_usages(evidence)
     if evidence.facts.container == "token" and evidence.facts.bound_usage in usages.SIGNING:
         raise SigningAttributeRefused(
@@ -216,7 +219,7 @@ def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
 
 
 def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str) -> None:
-    """Refuse a usage that the key's algorithm does not support."""
+    """Refuse to archive a key whose algorithm does not support ``usage``. ``source`` says where that is stated."""
     try:
         _algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
@@ -297,10 +300,10 @@ def _check_evidence_readable(evidence: Evidence) -> None:
 
 
 def _check_usage_confirmed(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
-    """Refuse to archive a key if only the task states its usage, unless ``accept_declared_usage`` is set.
+    """Refuse to archive a key if only the task says that it is for encryption, unless ``accept_declared_usage`` is set.
 
-    The key, its type, an archive receipt, a certificate or a CSR can confirm it. A key that Windows has marked for
-    all uses always needs a certificate.
+    The key's attributes, its type, an earlier archiving, a certificate or a CSR can confirm it. A key that Windows has
+    marked for all uses always needs a certificate.
     """
     if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in certificates):
         raise DeclaredUsageOnlyRefused(
@@ -323,7 +326,7 @@ def _describe_certificate(certificate: CertificateFacts) -> str:
 
 
 def _describe_key(evidence: Evidence) -> str:
-    """Return ``key`` and the shortened key ID, for messages."""
+    """Return the word "key" and the shortened key ID, for messages."""
     return f"key {_shorten_key_id(evidence.facts.key_id)}"
 
 

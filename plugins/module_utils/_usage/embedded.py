@@ -143,7 +143,7 @@ def _search(data: bytes, depth: int) -> Iterator[Piece]:
 
 
 def _search_base64(text: bytes, depth: int) -> Iterator[Piece]:
-    """Decode each run of base64 in the text, and search it for certificates."""
+    """Search each run of base64 in the text for certificates. ``depth`` counts the base64 layers already decoded."""
     if depth >= _MAX_DEPTH:
         return
     for run in _BASE64_RUN.finditer(text):
@@ -226,6 +226,7 @@ def _is_valid_ber(data: bytes) -> bool:
 
 
 def _search_pkcs12(data: bytes) -> Iterator[Piece]:
+    """Yield the DER certificates in a PKCS#12 file, and a marker if it is damaged or has encrypted parts."""
     # Imported lazily: few key directories have a PKCS#12 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 

@@ -35,9 +35,9 @@ _MAX_BLOCK_SIZE = 16
 
 
 def decrypt_with_known_passphrases(content: bytes, deadline: float) -> tuple[bytes, ...]:
-    """Return the DER certificates of a PKCS#12 file if a well-known passphrase decrypts all of them.
+    """Return the DER certificates of a PKCS#12 file if "changeit" or the empty passphrase decrypts all of them.
 
-    Nothing is tried after ``deadline``, a value of time.monotonic().
+    Otherwise the result is empty. Nothing is tried after ``deadline``, a value of time.monotonic().
     """
     for passphrase in _KNOWN_PASSPHRASES:
         # A wrong passphrase may yield data that seems valid at first.
@@ -61,10 +61,11 @@ class Outline:
     encrypted_sizes: tuple[int, ...]
 
     def may_hide_certificates(self, nearby_certificates: Iterable[bytes]) -> bool:
-        """Return whether an encrypted PKCS#12 file may contain more than these DER certificates from its directory.
+        """Return whether an encrypted PKCS#12 file may contain a certificate other than the given DER certificates.
 
-        OpenSSL and others set a key's localKeyID to the SHA-1 of its certificate, and give the certificate the same
-        attributes. The size with exactly these certificates is therefore known.
+        This compares the size of the encrypted data with the size that the given certificates would have. That is
+        known, because OpenSSL and others set a key's localKeyID to the SHA-1 of its certificate, and give the
+        certificate the same attributes.
         """
         by_digest: dict[bytes | None, bytes] = {}
         for certificate in nearby_certificates:
@@ -84,7 +85,7 @@ class Outline:
 
 
 def read_outline(content: bytes) -> Outline:
-    """Return the structure of a PKCS#12 file that is visible without its passphrase."""
+    """Return what a PKCS#12 file shows without its passphrase: its keys' attributes and its encrypted parts' sizes."""
     contents = pkcs12.read(content)
     return Outline(contents.key_attribute_sets, contents.undecrypted_sizes)
 

@@ -46,20 +46,23 @@ def may_have_encrypted(evidence: Evidence) -> str | None:
 
 
 def depends_on_certificates(facts: KeyFacts, declared_usage: str | None) -> bool:
-    """Return whether a key's certificates and CSRs are needed to tell if data may have been encrypted to it."""
+    """Return whether a key's certificates and CSRs are needed to tell if data may have been encrypted to it.
+
+    ``declared_usage`` is the usage that the task gives, if any.
+    """
     if can_only_sign(facts.algorithm) or facts.container == "openssh":
         return False
     return facts.bound_usage not in usages.NONSIGNING and declared_usage not in usages.NONSIGNING
 
 
 def _carries_signing_usage(facts: KeyFacts) -> bool:
-    """Return whether the usage stored in the key is for signing only."""
+    """Return whether a private key's own attributes limit it to signing."""
     # A token reports the usage "signature" for a key that it also allows to decrypt.
     return facts.bound_usage in usages.SIGNING and not facts.allows_everything
 
 
 def _is_foreign_tls_key(evidence: Evidence) -> bool:
-    """Return whether a key has no stored usage, is declared for authentication, and is given a TLS-only certificate."""
+    """Return whether a key has no usage attributes, but the task says it authenticates and names a TLS certificate."""
     facts = evidence.facts
     carries_no_usage = facts.bound_usage is None or facts.allows_everything
     if not carries_no_usage or evidence.declared_usage != "authentication":

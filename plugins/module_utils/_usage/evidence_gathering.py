@@ -87,11 +87,11 @@ def gather(
     ssh_paths: ssh.SshPaths | None = None,
     findings: directory_certificates.Findings | None = None,
 ) -> GatheredEvidence:
-    """Collect the certificates, CSRs, SSH files and archive receipts that show how each key has been used.
+    """Collect the certificates, CSRs, SSH files and records of earlier archiving that show how each key is used.
 
     Args:
         subjects: The keys.
-        state_dir: The directory with this host's receipts.
+        state_dir: The directory with this host's records of archived keys.
         search: Additional directories to search recursively for certificates.
         ssh_paths: The SSH files to read; None for the defaults.
         findings: The certificates from the caller's own search, which also count.
@@ -136,7 +136,7 @@ def gather(
 
 
 def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
-    """Yield the SHA-256 of every key export file that this host is known to have written."""
+    """Yield the SHA-256 of every file to which this host has exported a key. Add read errors to ``problems``."""
     # Imported lazily: only needed for a PKCS#12 file whose certificates stay encrypted.
     from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
 
@@ -174,7 +174,7 @@ def _list_key_directories(subject: KeyToExamine, real_paths: dict[str, str]) -> 
 
 
 def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
-    """Group certificates by private key (``secret_id``), then by DER, and keep the first copy of each."""
+    """Group certificates by an ID of their private key, then by DER, and keep the first copy of each."""
     by_secret: dict[str, dict[bytes, CertificateFacts]] = {}
     for certificate in certificates:
         by_der = by_secret.setdefault(certificate.secret_id, {})
@@ -185,7 +185,7 @@ def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[by
 def _build_evidence(
     subject: KeyToExamine, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
 ) -> Evidence:
-    """Combine what shows a key's usage: the declared usage, the host's archive receipt, and certificates.
+    """Combine what shows a key's usage: the task's options, the host's record of archiving it, and certificates.
 
     ``by_secret`` has all certificates found, grouped by private key.
     """
@@ -204,7 +204,7 @@ def _build_evidence(
 def _select_unreadable(
     directories: Sequence[str], obstacles: Sequence[UnreadableEvidence]
 ) -> tuple[UnreadableEvidence, ...]:
-    """Return the unreadable files that are in the given directories."""
+    """Return those of the unreadable files (``obstacles``) that are in the given directories."""
     if not obstacles:
         return ()
     real_paths = {os.path.realpath(directory) for directory in directories}

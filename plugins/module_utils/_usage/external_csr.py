@@ -44,7 +44,7 @@ def write(content: csr_profiles.Content, public_key: bytes, algorithm: str, sign
 
     Args:
         public_key: The DER SubjectPublicKeyInfo.
-        algorithm: The name of the key's algorithm, as in the option.
+        algorithm: The name of the key's algorithm, such as ``rsa-2048``.
         sign: Returns the signature of its argument, encoded as in a CSR.
 
     Raises:
@@ -73,7 +73,10 @@ def write_unsigned(content: csr_profiles.Content, public_key: bytes) -> bytes:
 
 
 def build_template(content: csr_profiles.Content) -> list[der.Element]:
-    """Return the version, subject, a throwaway public key and the attributes of a CSR (RFC 2986 section 4.1)."""
+    """Return the four DER fields of a CertificationRequestInfo: version, subject, public key and attributes.
+
+    The public key is a throwaway one, which the caller replaces (RFC 2986 section 4.1).
+    """
     throwaway_key = ec.generate_private_key(ec.SECP256R1())
     csr = csr_profiles.prepare_builder(content).sign(throwaway_key, csr_profiles.get_hash_algorithm("sha256"))
     info = der.read_sequence(csr.public_bytes(Encoding.DER))[0]

@@ -47,7 +47,7 @@ class CertificateFacts:
 
     @property
     def is_for_efs(self) -> bool:
-        """Whether this is a certificate without a key usage that limits its key to Windows EFS."""
+        """Whether this certificate has no keyUsage, and extended key usages only for Windows file encryption (EFS)."""
         is_certificate = self.kind == "certificate"
         return is_certificate and usages.is_for_efs(self.key_usage, self.extended_key_usage, self.is_authority)
 

@@ -25,14 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def check(evidence: Evidence, usage: str, name: str) -> None:
-    """Check before an export that a key's stated usages, certificates, CSRs and SSH files allow only ``usage``.
+    """Check before a signing key is exported that its attributes, certificates and other uses allow only ``usage``.
 
     ``name`` identifies the key in messages.
 
     Raises:
         UsageConflictRefused: The evidence states or allows another usage.
         EvidenceNotReadable: An unreadable file in the key's directory may be a certificate.
-        DeclaredUsageOnlyRefused: Nothing confirms the declared usage.
+        DeclaredUsageOnlyRefused: Only the task states the usage.
     """
     conflict = next(_find_conflicts(evidence, usage), None)
     if conflict:
@@ -50,10 +50,10 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
 
 
 def find_explicit_usage(evidence: Evidence) -> str | None:
-    """Return the signing usage that the key, a certificate, a CSR or the task states explicitly; otherwise None.
+    """Return the signing usage that a key's attributes, a certificate, a CSR or the task states; otherwise None.
 
-    A missing key usage, or a key marked for all uses, also prevents archiving, but does not show that the key signs.
-    Nor does a declared usage that the key, its archive receipt or a certificate contradicts: the task is mistaken.
+    A missing key usage, or a key marked for all uses, does not show that the key signs, although it prevents archiving.
+    The task is ignored if the key, an earlier archiving or a certificate contradicts it.
     """
     facts = evidence.facts
     if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
@@ -73,7 +73,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
 
 
 def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
-    """Yield a message for each stated usage, SSH file, certificate or CSR of the key that contradicts ``usage``."""
+    """Yield a message for each source, such as the task or a certificate, that gives a key a use besides ``usage``."""
     stated = {
         "the key itself": evidence.facts.bound_usage,
         "the task": evidence.declared_usage,

@@ -162,7 +162,7 @@ def _read_blob(text: bytes) -> bytes | None:
 
 
 def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[str]:
-    """Return the ``.pub`` and ``authorized_keys`` files in the directories."""
+    """Return the ``.pub`` and ``authorized_keys`` files in the directories. Add read errors to ``problems``."""
     paths = []
     for directory in dict.fromkeys(os.path.realpath(path) for path in directories):
         for name in untrusted_files.list_directory(directory, problems):
@@ -172,7 +172,7 @@ def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[
 
 
 def _list_server_files(directory: str, problems: list[str]) -> list[str]:
-    """Return the public host keys and ``authorized_keys`` files in sshd's configuration directory."""
+    """Return the public host key and ``authorized_keys`` files in sshd's directory. Add errors to ``problems``."""
     paths = []
     for name in untrusted_files.list_directory(directory, problems):
         path = os.path.join(directory, name)
@@ -187,7 +187,7 @@ def _list_server_files(directory: str, problems: list[str]) -> list[str]:
 
 
 def _list_account_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
-    """Return the possible ``authorized_keys`` paths of every account with a home directory."""
+    """Return the possible ``authorized_keys`` paths of every account. Add read errors to ``problems``."""
     patterns = _read_patterns(ssh_paths.directory, problems)
     accounts = []
     for _path, data in untrusted_files.read_existing_files([ssh_paths.accounts], 1 << 24, problems):
@@ -207,7 +207,7 @@ def _list_account_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
 
 
 def _read_patterns(directory: str, problems: list[str]) -> list[str]:
-    """Return the default AuthorizedKeysFile patterns and all in sshd_config and sshd_config.d, in Match blocks too."""
+    """Return sshd's default AuthorizedKeysFile patterns and all configured ones. Add read errors to ``problems``."""
     paths = [os.path.join(directory, "sshd_config")]
     drop_in_directory = os.path.join(directory, "sshd_config.d")
     for name in untrusted_files.list_directory(drop_in_directory, problems):

@@ -280,6 +280,7 @@ def _unescape(match: re.Match[str]) -> str:
 
 
 def _decode_escape_sequence(pair: re.Match[bytes]) -> bytes:
+    """Return the byte for a backslash escape in a distinguished name."""
     return bytes.fromhex(pair[1].decode("ascii")) if pair[1] else pair[2]
 
 
@@ -298,6 +299,7 @@ class _Limit:
 
 
 def _build_length_limit(max_length: int) -> _Limit:
+    """Return the rule that a subject attribute has 1 to ``max_length`` characters."""
     return _Limit(1, max_length, f"1 to {max_length} characters", "shorten it, or omit it if it is empty")
 
 

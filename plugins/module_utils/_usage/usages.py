@@ -141,7 +141,7 @@ def format_extended_key_usage(oid: str) -> str:
 
 
 def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
-    """Return whether a certificate has no key usage and limits its key to EFS, as those that Windows creates do.
+    """Return whether a certificate has no keyUsage, and extended key usages only for Windows file encryption (EFS).
 
     The key may be used only for the listed purposes (RFC 5280 section 4.2.1.12), and only a CA's key may verify
     certificates (section 4.2.1.9). Never apply this to a CSR, since the CA may issue something else.
@@ -166,10 +166,11 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
 def certificate_matches_usage(
     usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool
 ) -> bool:
-    """Return whether an existing certificate's key usages agree with the declared usage of its key.
+    """Return whether a certificate's key usage and extended key usages (``purposes``) suit its key's ``usage``.
 
-    One without a key usage, as ``openssl req -x509`` and keytool write them, agrees with ``authentication`` unless it
-    names a purpose of another usage. This never makes a key archivable; eligibility.py decides that.
+    None is a missing extension. A certificate without a key usage, as from ``openssl req -x509`` or keytool, suits
+    ``authentication`` unless it has a purpose of another usage. Only eligibility.py decides whether a key is
+    archivable.
     """
     bits = frozenset(key_usage or ())
     if usage in NONSIGNING:

@@ -82,10 +82,10 @@ class _MissingStatements:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Merge what was added to an SQLite copy of the vault (the key archive's store) back into the vault.
+    """Add to the vault (the key archive's store) what was written only to an SQLite copy of it.
 
-    Unless something in the copy was rejected, also log that the operator accepts the vault's rollback to an earlier
-    state (``accept_rollback``), or accepts it in place of another vault (``accept_new_vault``), if requested.
+    The options ``accept_rollback`` and ``accept_new_vault`` also log the operator's consent to use a vault that was
+    reset to an earlier state, or that replaces another one. That is skipped if an object of the copy was rejected.
     """
     copy_path = task.params["copy"]
     reasons = _read_reasons(task.params)
@@ -115,9 +115,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:
-    """Return the operator's justifications in the options ``accept_rollback`` and ``accept_new_vault``, by option.
+    """Return the texts of the options ``accept_rollback`` and ``accept_new_vault`` that are set, by option name.
 
-    Raise OptionError for a value such as "yes", which shows that the option was mistaken for a boolean.
+    Each is the operator's reason for using a vault that was restored from a backup or replaced. Raise OptionError for a
+    value such as "yes", which shows that the option was mistaken for a boolean.
     """
     given = {
         acceptances.ROLLBACK: params["accept_rollback"],
@@ -136,7 +137,7 @@ def _read_reasons(params: protocol.Options) -> dict[str, str]:
 def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Log that the operator accepts that the vault has gone back to an earlier state, as after restoring a backup.
 
-    The controller forgets the numbers and digests of the lost log events, by which it has detected the rollback.
+    The Ansible controller detects this by remembering log events that the vault no longer has. It now forgets them.
 
     Returns:
         Whether there was a rollback, and a line for the summary.
@@ -179,8 +180,8 @@ _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _
 def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
     """Add to the vault what only its copy has, except in check mode, and return the module's result.
 
-    That covers statements that recovery agents have signed, log events, legal holds, and the markers which record
-    that a key's archive was destroyed.
+    That covers the recovery agents' signed approvals and other messages, log events, legal holds, and the markers which
+    record that an archived key was destroyed.
     """
     agents = _list_agents(task)
     statements = _find_missing_statements(copy, task.vault, agents)
@@ -216,9 +217,9 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol
 
 
 def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str, str]:
-    """Return, by key ID, a text that says whether the merge changes the key's legal holds or marks it as destroyed.
+    """Return, by key ID, a log text that says what merging a copy of the vault changes for an archived key.
 
-    If both apply, the text names only the destruction.
+    Either the key's legal holds change, or it is marked as destroyed. If both apply, only the destruction is named.
     """
     states = dict.fromkeys(sorted(retention.held), "holds from the copy")
     for key_id, decision_id in retention.marked.items():
@@ -227,7 +228,10 @@ def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str
 
 
 def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_agent: Mapping[str, int]) -> str:
-    """Return a merge's log text: how many signed statements each recovery agent adds, and the copy's last event."""
+    """Return the text of the log event for merging a copy of the vault into the original.
+
+    It has the number of signed messages merged for each recovery agent, and identifies the copy's last log event.
+    """
     entries = [f"{agents[agent_id].name} ({count})" for agent_id, count in sorted(counts_by_agent.items())]
     signers = ", ".join(entries) or "nobody"
     head = event_log.read_head(copy)
@@ -237,9 +241,9 @@ def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_age
 def _list_warnings(
     copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.RetentionChanges
 ) -> Iterator[str]:
-    """Yield warnings about objects in the vault's copy that are not merged, and about keys to be destroyed again.
+    """Yield warnings about what cannot be merged from a copy of the vault into the original.
 
-    The latter are archived keys that the copy marks as destroyed, but that are back in the vault.
+    Also warn about archived keys that are destroyed in the copy but still in the vault: they must be destroyed again.
     """
     unsigned = statements.unsigned
     if unsigned:
@@ -274,7 +278,10 @@ def _get_series_prefix(path: str) -> str:
 
 
 def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
-    """Return, by agent ID, the recovery agents of all archive records and of the option ``recovery_groups``."""
+    """Return, by ID, the name and signing certificates of every known recovery agent (a holder of key shares).
+
+    They come from the vault's records of archived keys, and from the option ``recovery_groups``.
+    """
     agents: dict[str, _Agent] = {}
     for valid_revisions, _current_revisions in current_revisions.iterate_valid_and_current(task.vault):
         for revisions in valid_revisions.values():
@@ -299,9 +306,10 @@ def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate:
 
 
 def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
-    """Find the recovery agents' signed statements, such as approvals, that the vault's copy has and the vault lacks.
+    """Find the recovery agents' signed messages, such as approvals, that the vault's copy has and the vault lacks.
 
-    Each counts as new, as lacking a valid signature of one of ``agents``, or as destroyed in the vault.
+    The result has the paths to merge, the paths that none of ``agents`` has validly signed, and the number of messages
+    that were deliberately destroyed in the vault.
     """
     missing = _MissingStatements()
     stored_by_series: dict[str, _StoredSeries] = {}

@@ -46,12 +46,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Copy the source vault to the destination, verify the copy, and record the migration in both event logs.
 
     Args:
-        task: Its vaults ``source`` and ``destination`` are of the class ``NamedVault``.
+        task: The module's task, with the open vaults ``source`` and ``destination`` (each a ``NamedVault``).
 
     Raises:
         OptionError: The source and the destination are the same vault.
         VaultsDiffer: The destination has a name or content that the source does not have. Nothing was overwritten.
-        VaultStillUsed: The source was written to after it was closed.
+        VaultStillUsed: The source was written to after the migration was logged in it.
         EventLogError: The destination's log has different problems from the source's.
     """
     source = task.vaults["source"]
@@ -91,9 +91,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts, missing: Counter[str]) -> TaskResult:
-    """Return a vault migration's result for check mode.
+    """Return the check mode result of copying one vault to another.
 
-    It is changed if the destination lacks objects, or the source's event log does not yet end with this migration.
+    It reports a change if the destination lacks objects, or the source's event log does not yet end with this
+    migration. ``counts`` has the numbers of objects by path prefix, and ``missing`` the numbers still to be copied.
     """
     closing_head = _find_migration_head(source, destination)
     if closing_head is None:
@@ -112,7 +113,9 @@ class _PassRunner:
         self._last_report_time = time.monotonic()
 
     def run_pass(self, activity: str, operation: Callable[[Copier, str], ObjectCounts]) -> dict[str, ObjectCounts]:
-        """Compare, copy or verify (``operation``) the objects under each top-level vault prefix; return their counts.
+        """Call ``operation`` (compare, copy or verify) for each top-level path prefix of the two vaults.
+
+        Return, by prefix, the numbers of all, missing and destroyed objects.
 
         Args:
             activity: The name of the pass in progress messages.
@@ -131,12 +134,12 @@ class _PassRunner:
 
 
 def _count_copied(counts: _Counts) -> Counter[str]:
-    """Return the number of objects that were copied or remain to be copied, for each prefix that has any."""
+    """Return, by vault path prefix, how many objects a migration found missing in the destination; omit zeros."""
     return Counter({prefix: count.missing for prefix, count in counts.items() if count.missing})
 
 
 def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | None:
-    """Return the number and digest of the source's last log event if it records a migration to this destination."""
+    """Return the number and digest of the source vault's last log event, if it records this migration; else None."""
     head = event_log.read_head(source)
     event = _find_event(source, head.number)
     if event is None or event.action != moved_vault.ACTION:
@@ -147,7 +150,10 @@ def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | 
 
 
 def _record_migration(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
-    """Append an event that records the migration to the source vault's log, and return its number and digest."""
+    """Append an event that records the migration to the source vault's log, and return its number and digest.
+
+    ``counts`` has the numbers of objects by path prefix, whose total the event states.
+    """
     source = task.vaults["source"]
     destination = task.vaults["destination"]
     object_count = sum(count.objects for count in counts.values())

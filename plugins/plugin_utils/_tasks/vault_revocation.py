@@ -52,7 +52,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
 
     def revoke(certificate: x509.Certificate) -> Outcome:
-        """Revoke one certificate, except in check mode. Report ``unknown`` if the PKI engine did not issue it."""
+        """Revoke one certificate, except in check mode, and return the outcome ``revoked``.
+
+        The outcome is ``unknown`` if the vault server's PKI secrets engine did not issue the certificate.
+        """
         stored = _read_engine_data(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
         if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
@@ -68,7 +71,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _is_issued_by_engine(
     certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]
 ) -> bool:
-    """Return whether the PKI engine issued the certificate. ``stored`` is its entry for that serial number, if any."""
+    """Return whether the PKI secrets engine of an OpenBao or HashiCorp Vault server issued the certificate.
+
+    ``stored`` is the engine's entry for that serial number, and must hold the same certificate. If it is empty, one of
+    the engine's CA keys, from ``get_issuer_keys``, must have signed the certificate.
+    """
     if stored:
         stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
         return stored_der == certificate.public_bytes(Encoding.DER)
@@ -82,7 +89,7 @@ def _format_serial(serial: int) -> str:
 
 
 def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
-    """Return the public keys of all CAs of the PKI engine."""
+    """Return the public keys of all CAs in the vault server's PKI secrets engine at the path ``mount``."""
     names = _read_engine_data(server, "list", f"{mount}/issuers").get("keys") or []
     certificates = []
     for name in names:
@@ -96,7 +103,10 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
 
 
 def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, Any]:
-    """Return the data at a path of the PKI engine, or an empty mapping if there is none. These paths need no policy."""
+    """Request a public API path of a vault server's PKI secrets engine, and return the response's ``data``.
+
+    Return an empty mapping if nothing is stored there. These paths need no ACL policy.
+    """
     response = server.request(method, path)
     data = response.body.get("data")
     if response.status == 404 and response.body.get("errors") == []:
@@ -109,7 +119,10 @@ def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, An
 
 
 def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcome:
-    """Have the PKI engine revoke one certificate. An expired certificate counts as already revoked."""
+    """Have the vault server's PKI secrets engine at ``mount`` revoke a certificate, and return the outcome.
+
+    An expired certificate counts as already revoked.
+    """
     pem = certificate.public_bytes(Encoding.PEM).decode()
     response = server.submit("post", f"{mount}/revoke", {"certificate": pem})
     if response.status == 403:

@@ -77,7 +77,8 @@ class Setting:
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Apply settings (policies, roles, mounts, audit devices) to an OpenBao or HashiCorp Vault server.
 
-    On request, also store the emergency recovery instructions there, and check an AppRole's secret ID lifetime.
+    If the options ask for it, also store the instructions for recovering keys without this software there, and check
+    how long an AppRole's secret IDs (its login passwords) stay valid.
 
     Raises:
         OptionError: A path or the mount is not allowed, or a setting is invalid. Nothing was read or written.
@@ -174,10 +175,10 @@ def _call_approle_endpoint(
 
 
 def _parse_setting(item: protocol.SettingItem, mount: str) -> Setting:
-    """Validate an item of the option ``settings``: an API path of the vault server and its desired fields.
+    """Validate and return an item of the option ``settings``: an API path of the vault server and its desired fields.
 
-    Raise OptionError for a forbidden path or conflicting options. ``mount`` is the key archive's secrets engine, of
-    which only ``config`` may be set.
+    Raise OptionError for a forbidden path or conflicting options. ``mount`` is the path of the secrets engine that
+    stores the archived keys; below it, only ``<mount>/config`` is allowed.
     """
     path = item["path"]
     data = item["data"] or {}
@@ -235,7 +236,10 @@ def _read_setting(server: Server, setting: Setting) -> Mapping[str, Any] | None:
 
 
 def _list_differing_fields(setting: Setting, existing: Mapping[str, Any] | None) -> list[str]:
-    """Return the sorted names of the fields that differ on the server; all names if the setting does not exist."""
+    """Return the sorted names of a setting's fields whose values on the vault server are not the desired ones.
+
+    ``existing`` has the server's values. If it is None, the setting does not exist, and all its fields differ.
+    """
     if setting.absent:
         return []
     if existing is None:
@@ -270,7 +274,10 @@ def _apply_setting(server: Server, setting: Setting, existed: bool) -> None:
 
 
 def _build_response_error(setting: Setting, response: ServerResponse, action: str) -> VaultError:
-    """Return the error for a setting that the server refuses. A server message with a secret value is masked."""
+    """Return the error for a vault server that refuses to read, write or remove (``action``) a setting.
+
+    The server's message is masked if it contains a secret value.
+    """
     if response.status == 403:
         return VaultForbidden(
             f"settings: this credential may not {action} {setting.path}; specify an administrator's credential in "
@@ -286,7 +293,10 @@ def _build_response_error(setting: Setting, response: ServerResponse, action: st
 
 
 def _build_diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
-    """Return the Ansible diff for a setting that changes."""
+    """Return the Ansible diff for a vault server's setting that changes.
+
+    ``existing`` has its current fields, or is None if it is new. ``differing`` names the fields that change.
+    """
     path = setting.path
     if setting.absent:
         policy = (existing or {}).get("policy")
@@ -309,7 +319,10 @@ def _build_diff(setting: Setting, existing: Mapping[str, Any] | None, differing:
 
 
 def _format_for_diff(setting: Setting, data: Mapping[str, Any] | None) -> object:
-    """Return a server setting's old or new state for a diff: a policy's text, or the fields with secrets masked."""
+    """Return a server setting's old or new state for a diff: a policy's text, or the fields with secrets masked.
+
+    ``data`` is None for a setting that does not exist, which gives an empty string.
+    """
     if data is None:
         return ""
     if set(data) == {"policy"}:

@@ -31,7 +31,7 @@ AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
-    """Serialize vault objects, given by path, for a file that carries a recovery request or its approvals offline."""
+    """Serialize vault objects, given by path, as JSON for a file that is sent to or from an offline recovery agent."""
     encoded = {path: canonical.encode_base64(content) for path, content in objects.items()}
     return canonical.dumps({"format": _FORMAT, "objects": encoded})
 
@@ -62,7 +62,7 @@ def _undo_transport_changes(content: bytes) -> bytes:
 
 
 def open_request(path: object, writable: bool) -> CarriedVault:
-    """Open the file NAME.request, which carries a recovery request to an offline agent, as an in-memory vault.
+    """Open NAME.request, a file that asks an offline recovery agent to approve a key recovery, as an in-memory vault.
 
     Approvals that the agent adds to that vault are saved to NAME.approval. Unless ``writable``, adding one fails.
 
@@ -82,7 +82,10 @@ def open_request(path: object, writable: bool) -> CarriedVault:
         approvals = load(approval_path)
 
     def save(statements: dict[str, bytes]) -> None:
-        """Add the recovery approvals among these new vault objects to the file that the agent sends back."""
+        """Save a recovery agent's new approvals of a key recovery to the file that the agent sends back.
+
+        ``statements`` has the agent's signed messages by vault path. Those that are not approvals are ignored.
+        """
         if not writable:
             raise VaultReadOnly("nothing is written in check mode")
         new_approvals = {name: content for name, content in statements.items() if name.startswith("approvals/")}
@@ -102,7 +105,10 @@ class CarriedVault(Vault):
     address = "request_file in memory"
 
     def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
-        """Hold these objects in memory. ``on_create`` receives the statements that a recovery agent adds, by path."""
+        """Create an in-memory vault with these objects, by path, for a recovery agent who works offline.
+
+        ``on_create`` is called with the signed messages, such as approvals, that the agent later stores in it.
+        """
         self._objects = objects
         self._on_create = on_create
         self._last_event = max((path for path in objects if path.startswith("events/")), default="")
@@ -123,9 +129,10 @@ class CarriedVault(Vault):
         return frozenset(new)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        """Return those of the given paths that are in memory, or that name an earlier event of the vault's log.
+        """Return those of the given paths that are in this in-memory vault, or that name a past event of the log.
 
-        A recovery request file carries only the last event of the log, which implies that all lower numbers are taken.
+        This vault is an excerpt with only the last event of the real vault's log, so all earlier events count as
+        existing.
         """
         existing = set()
         for path in paths:
@@ -180,7 +187,10 @@ class CachingVault(Vault):
         return frozenset(path for path in paths if self._existing[path])
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
-        """Return the contents of the existing objects by path, fetching each only once, and add them to ``objects``."""
+        """Return the contents of the existing vault objects by path, fetching each only once.
+
+        They are also added to ``self.objects``, from which the caller learns what was read.
+        """
         uncached = [path for path in paths if path not in self._contents]
         fetched = self._vault.read(uncached)
         for path in uncached:

@@ -163,14 +163,14 @@ class Vault(ABC):
         return
 
     def share_end(self, prefix: str, number: int) -> None:
-        """Tell the play's other Ansible workers the highest sequence number of the objects under a prefix.
+        """Tell the play's other Ansible workers that the objects numbered 1, 2, ... under a prefix reach ``number``.
 
-        By default this does nothing. A backend overrides it if searching for that number is expensive.
+        By default this does nothing. A backend overrides it if searching for the last number is expensive.
         """
         return
 
     def recall_end(self, prefix: str) -> int:
-        """Return the highest sequence number under a prefix that an Ansible worker has reported, or 0.
+        """Return how far the objects numbered 1, 2, ... under a prefix reach, as an Ansible worker has reported, or 0.
 
         It is only a hint where to start searching for the last object.
         """

@@ -81,7 +81,7 @@ class NamedVault(Vault):
             self._vault.require_writable()
 
     def warnings(self) -> Paths:
-        """Return the wrapped vault's storage warnings, with the option name ``vault`` replaced, as by ``source``."""
+        """Return the wrapped vault's storage warnings, reworded to name its module option, such as ``source``."""
         return [_OPTION_NAME.sub(self.name, text) for text in self._vault.warnings()]
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:

@@ -26,10 +26,10 @@ _MAX_WINDOW = 64
 
 
 def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, list[bytes]]:
-    """Read several series of vault objects that are numbered 1, 2, ..., each up to its first gap; return them by name.
+    """Read several series of vault objects that are numbered 1, 2, ...; return each series' contents by its name.
 
-    ``path_of`` builds an object's path from a series name and a number. Each round reads from all series in one call.
-    A series that does not exist has an empty list.
+    ``path_of`` builds an object's path from a series name and a number. A series ends at its first missing number, so
+    one that does not exist has an empty list. To save requests, all series are read together.
     """
     series: dict[str, list[bytes]] = {name: [] for name in names}
     unfinished = set(series)

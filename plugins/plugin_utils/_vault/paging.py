@@ -25,7 +25,7 @@ def walk_paths(vault: Vault, prefix: str, after: str = "") -> Iterator[str]:
 def read_each(vault: Vault, paths: Iterable[str], batch_size: int = 8) -> Iterator[tuple[str, bytes]]:
     """Yield the path and content of each given vault object that exists, reading in batches.
 
-    The default batch size is small, because an object that transfers key shares may have half a megabyte.
+    The default batch size is small, because one object may have half a megabyte.
     """
     remaining = iter(paths)
     while batch := list(islice(remaining, batch_size)):

@@ -37,7 +37,10 @@ def load_pages() -> dict[str, str]:
 
 
 def needs_update(stored_pages: Mapping[str, object]) -> bool:
-    """Return whether a vault's recovery instructions differ from this release's and are not from a newer release."""
+    """Return whether the manual key recovery instructions stored in a vault should be replaced by this release's.
+
+    They should if they differ, unless they come from a newer release. ``stored_pages`` has their text by page name.
+    """
     own_pages = load_pages()
     if stored_pages == own_pages:
         return False

@@ -144,7 +144,10 @@ class SqliteVault(Vault):
         """Insert the objects whose names are not taken, in one transaction, and return their paths."""
 
         def insert_objects(connection: sqlite3.Connection) -> frozenset[str]:
-            """Insert the new objects and update the recovery instructions in one transaction; return the new paths."""
+            """Insert the objects whose paths are unused, and return these paths.
+
+            The same transaction updates the database's README table, which explains how to recover keys by hand.
+            """
             statement = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
             inserted = []
             with _write_transaction(connection):

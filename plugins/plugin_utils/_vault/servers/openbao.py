@@ -62,7 +62,7 @@ class OpenBaoVault(Vault):
 
     @property
     def server(self) -> Server:
-        """The vault server's client, which a certificate issuer uses if it has no credential of its own."""
+        """The HTTP client of the vault server. Tasks that request certificates there can reuse its login."""
         return self._server
 
     def close(self) -> None:
@@ -70,20 +70,20 @@ class OpenBaoVault(Vault):
         self._server.close()
 
     def require_writable(self) -> None:
-        """Raise VaultError if the vault is read-only, or if the secrets engine is unsuitable for an archive.
+        """Raise VaultError if the vault is read-only, or its secrets engine is not KV version 2 or deletes old data.
 
-        This adds no HTTP requests, because the first operation then skips the same check.
+        The engine is checked only once, so calling this before a write costs no additional HTTP request.
         """
         self._refuse_unless_writable("created")
         self._check_engine()
 
     def share_end(self, prefix: str, number: int) -> None:
-        """Cache the highest known sequence number of the objects below a prefix, for the other Ansible workers."""
+        """Tell the play's other Ansible workers that the objects numbered 1, 2, ... below a prefix reach ``number``."""
         if number > self.recall_end(prefix):
             token_cache.set_value(self._build_last_number_key(prefix), number)
 
     def recall_end(self, prefix: str) -> int:
-        """Return the highest sequence number of the objects below a prefix that an Ansible worker has cached, or 0."""
+        """Return how far the objects numbered 1, 2, ... below a prefix reach, as an Ansible worker has cached, or 0."""
         return token_cache.get_value(self._build_last_number_key(prefix)) or 0
 
     def _build_last_number_key(self, prefix: str) -> str:
@@ -109,10 +109,11 @@ class OpenBaoVault(Vault):
         return server_expiry.list_secret_id_warnings(_get_response_data(response), approle)
 
     def _check_engine(self) -> None:
-        """Raise VaultError unless the mount is a suitable KV version 2 engine. Success is cached for all hosts.
+        """Raise VaultError unless the configured path on the server is a KV version 2 (key-value) secrets engine.
 
-        Without this check, a wrong mount would appear to be an empty vault. The check needs no policy of its own: the
-        server describes an engine to every credential that has any access to the engine.
+        For writing, it must not delete data automatically. Success is cached for all hosts. Without this check, a wrong
+        path would appear to be an empty vault. The check needs no ACL policy of its own: the server describes an engine
+        to every credential that has any access to the engine.
         """
         mode = "writable" if self._writable else ""
         cache_key = f"{self._server.options.digest} {self._mount} {mode}"
@@ -135,10 +136,10 @@ class OpenBaoVault(Vault):
         token_cache.set_value(cache_key, True)
 
     def _refuse_automatic_deletion(self) -> None:
-        """Raise ArchiveExpires if the secrets engine is configured to delete objects after some time.
+        """Raise ArchiveExpires if the vault server's secrets engine is configured to delete objects after some time.
 
-        A credential with the policy of an earlier release may not read the configuration (403). It detects automatic
-        deletion when it creates its first object.
+        The check passes if the credential may not read that configuration, as under an earlier release's ACL policy.
+        Automatic deletion is then detected when the first object is created.
         """
         config = _get_response_data(self._server.request("get", f"{self._mount}/config"))
         lifetime = str(config.get("delete_version_after", "0s"))
@@ -146,7 +147,7 @@ class OpenBaoVault(Vault):
             raise self._build_expiry_error(f"{lifetime} after it is written")
 
     def _build_expiry_error(self, when: str) -> ArchiveExpires:
-        """Return the error for a secrets engine that deletes objects automatically."""
+        """Return the error for a secrets engine that deletes objects automatically; ``when`` tells the user when."""
         return ArchiveExpires(
             f"vault.mount: the engine {self._mount!r} deletes objects automatically ({when}), so it cannot be an "
             "archive; set delete_version_after in its configuration to 0s (role vault), and see "

@@ -100,7 +100,10 @@ class Server:
         return []
 
     def get_product(self) -> Product:
-        """Return the capabilities of the server's product and version, which are detected once for all hosts."""
+        """Return what the server's product (OpenBao or HashiCorp Vault) and version support, such as paginated lists.
+
+        This is detected once for all hosts.
+        """
         cache_key = f"{self.options.digest} product"
         if not self._product:
             cached_fields = token_cache.get_value(cache_key)
@@ -145,10 +148,11 @@ class Server:
         return self._send_authenticated(method, path, json=data, params=query)
 
     def submit(self, method: str, path: str, data: object) -> ServerResponse:
-        """Send an authenticated HTTP request to an endpoint that reports a wrong configuration with status 500.
+        """Send an authenticated HTTP request for which status 500 may be a permanent error, and return the response.
 
-        A failover also causes a 500, so it is tried three times. A 500 that recurs while the cluster answers other HTTP
-        requests is returned, instead of being retried until the timeout.
+        Some endpoints report a wrong configuration that way, but a cluster failover also causes a 500. So the request
+        is tried three times, and a 500 that recurs while the cluster answers other requests is returned, instead of
+        being retried until the timeout.
         """
         for pause in (0.0, 0.3, 1.0):
             time.sleep(pause)
@@ -179,7 +183,10 @@ class Server:
         return self._send(method, path, new_token, **request_args)
 
     def _log_in(self, rejected_token: str) -> str:
-        """Return a login token, and log in unless another thread or worker has already replaced the rejected one."""
+        """Return a login token for the vault server, and log in only if no other thread or worker has a usable one.
+
+        ``rejected_token`` is a token that the server has just refused, or empty at the first login.
+        """
         with self._login_lock:
             if self._token and self._token != rejected_token:
                 return self._token
@@ -216,7 +223,10 @@ class Server:
     def _send(
         self, method: str, path: str, token: str, transient: frozenset[int] = _TRANSIENT_STATUSES, **request_args: Any
     ) -> ServerResponse:
-        """Send an HTTP request so that reads reach the active node, and retry it after the ``transient`` statuses."""
+        """Send an HTTP request with a login token to the vault server, and retry it after the ``transient`` statuses.
+
+        In a cluster, it is routed so that the leader answers, because other nodes may have outdated data.
+        """
         product = self.get_product()
         headers = dict(product.headers)
         if token:
@@ -226,7 +236,7 @@ class Server:
         request_args["headers"] = headers
 
         def attempt(connection: Connection, deadline: float) -> ServerResponse:
-            """Send the HTTP request once."""
+            """Send the HTTP request once, directly to the cluster's leader if necessary, and return the response."""
             if product.needs_active_node:
                 return connection.send_to_active_node(method, path, deadline, **request_args)
             return connection.send(method, path, deadline, **request_args)
@@ -283,12 +293,18 @@ class Server:
 
 
 def _should_retry(response: ServerResponse, transient: frozenset[int]) -> bool:
-    """Return whether the response shows a network error (status 0), a transient status or an engine not yet ready."""
+    """Return whether a vault server's response calls for a retry.
+
+    That is so for a network error (status 0), a ``transient`` status, or a new secrets engine that is not ready yet.
+    """
     return not response.status or response.status in transient or response.errors.startswith(_ENGINE_UPGRADE_ERRORS)
 
 
 def _read_health(connection: Connection, deadline: float) -> ServerResponse:
-    """Return the response of ``sys/health``, or a retryable 503 if the node has not joined its cluster yet."""
+    """Query a vault server's health endpoint, and return the response.
+
+    If the server has not joined its cluster yet, return a synthetic 503, so that the caller retries.
+    """
     health = connection.read_health(deadline)
     if health.status == 200 and not identify_product(health.body):
         return build_retry_response("it has not joined its cluster yet")
@@ -296,8 +312,9 @@ def _read_health(connection: Connection, deadline: float) -> ServerResponse:
 
 
 def _is_policy_refusal(response: ServerResponse) -> bool:
-    """Return whether a 403 was caused by an ACL policy rather than by an invalid token.
+    """Return whether a vault server's 403 response was caused by an ACL policy rather than by an invalid token.
 
-    A policy causes exactly this message. The message for an unknown token has no error count, or a count of two.
+    A policy causes exactly "1 error occurred: * permission denied". For an unknown token, the message has no error
+    count, or a count of two.
     """
     return response.errors == "1 error occurred: * permission denied"

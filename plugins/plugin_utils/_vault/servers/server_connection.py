@@ -80,9 +80,10 @@ class Connection:
         self._active_url = ""
 
     def read_health(self, deadline: float) -> ServerResponse:
-        """Return the response of ``sys/health``, or a retryable 503 if the server is sealed or not initialized.
+        """Query the vault server's health endpoint, which needs no token or namespace, and return the response.
 
-        This endpoint needs neither a token nor a namespace.
+        If the server is not initialized or is sealed (its storage is still locked), return a 503 so that the caller
+        retries.
         """
         query = {"standbyok": "true", "perfstandbyok": "true"}
         response = self._send_to_url(self._options.url, "get", "sys/health", deadline, params=query)
@@ -93,11 +94,18 @@ class Connection:
         return response
 
     def send(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
-        """Send one HTTP request to ``vault.url``. The keyword arguments are ``headers``, ``json`` and ``params``."""
+        """Send one HTTP request to the configured URL of the vault server, and return the response.
+
+        The keyword arguments are ``headers``, ``json`` and ``params``.
+        """
         return self._send_to_url(self._options.url, method, path, deadline, **request_args)
 
     def send_to_active_node(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
-        """Send one HTTP request to the cluster's active node, and return a retryable 503 if the read may be stale."""
+        """Send one HTTP request to the leader of the vault server cluster, and return the response.
+
+        If no leader is reachable, or the node has stopped being the leader so that its answer may be outdated, return a
+        503 so that the caller retries.
+        """
         if not self._active_url:
             discovery_response = self._find_active_node(deadline)
             if not self._active_url:
@@ -113,10 +121,10 @@ class Connection:
         return response
 
     def _find_active_node(self, deadline: float) -> ServerResponse:
-        """Find and remember the URL of the cluster's active node.
+        """Find and remember the URL of the vault server cluster's leader, the node that always has current data.
 
         Returns:
-            The response of ``sys/leader``, or a retryable 503 with the reason if the active node is not reachable.
+            The server's response that names the leader, or a 503 with the reason if the leader is not reachable.
         """
         url = self._options.url
         leader = self._send_to_url(url, "get", "sys/leader", deadline)
@@ -141,7 +149,10 @@ class Connection:
         return leader
 
     def _can_reach_active_node(self, address: str, deadline: float) -> bool:
-        """Return whether the leader's address may be sent a credential, and answers as the cluster's active node."""
+        """Return whether the server at ``address`` is safe for credentials, and says that it leads the cluster.
+
+        It is safe with HTTPS, or on the loopback interface if the configured server is there too.
+        """
         try:
             leader_url = urlsplit(address)
             configured_url = urlsplit(self._options.url)
@@ -160,7 +171,10 @@ class Connection:
             return False  # The caller falls back to vault.url, or reports the address.
 
     def _send_to_url(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
-        """Send one HTTP request to a node and return the response. A redirect becomes a retryable 503."""
+        """Send one HTTP request to the vault server at ``url``, and return the response.
+
+        A redirect is not followed. It becomes a 503, so that the caller retries.
+        """
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())
         timeouts = (_CONNECT_TIMEOUT, min(_READ_TIMEOUT, remaining))
@@ -178,7 +192,7 @@ class Connection:
 
 
 def _is_active_node(leader: ServerResponse) -> bool:
-    """Return whether a ``sys/leader`` response comes from the active node, or from a server without a cluster."""
+    """Return whether a vault server's response to ``sys/leader`` says that it leads its cluster, or has no cluster."""
     return leader.body.get("is_self") is True or leader.body.get("ha_enabled") is False
 
 

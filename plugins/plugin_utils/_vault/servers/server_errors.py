@@ -70,7 +70,10 @@ def _extract_tls_reason(error: Exception) -> str:
 def build_unavailable_error(
     options: ServerOptions, status: int, errors: str, network_error: Exception | None
 ) -> VaultUnavailable:
-    """Return the error for a vault server that stayed unavailable, from the outcome of the last attempt."""
+    """Return the error for a vault server that stayed unavailable, from the outcome of the last attempt.
+
+    ``status`` and ``errors`` are the HTTP status and the server's messages. ``network_error`` is None if it answered.
+    """
     tried = f"tried for {options.timeout} s"
     if "sealed" in errors.lower():
         return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")

@@ -12,7 +12,10 @@ from typing import Any
 
 
 def has_passed(deletion_time: object) -> bool:
-    """Return whether a secret version's deletion time is set and has passed. Until then the version is readable."""
+    """Return whether the time at which a vault server deletes a stored value is set and has passed.
+
+    Until then the value is readable.
+    """
     return bool(deletion_time) and _parse_timestamp(deletion_time) <= datetime.now(timezone.utc)
 
 

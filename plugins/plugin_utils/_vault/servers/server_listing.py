@@ -33,7 +33,10 @@ class Listing:
     """The recursive listings of one secrets engine. ``fetch`` sends one LIST request for a prefix, with a query."""
 
     def __init__(self, server: Server, fetch: Callable[[str, Mapping[str, object]], Paths]) -> None:
-        """Prepare recursive listings of a secrets engine. ``fetch`` sends one LIST request with a prefix and query."""
+        """Prepare to list a vault server's paths recursively, although the server lists only one level at a time.
+
+        ``fetch`` takes a path prefix and HTTP query parameters, and returns the names directly below that prefix.
+        """
         self._server = server
         self._fetch = fetch
         #: By prefix, the previous page and an iterator over the paths after that page.
@@ -99,7 +102,10 @@ class Listing:
             names = self._list_names(prefix, names[-1])
 
     def _list_first_names(self, prefix: str, after: str) -> Paths:
-        """Return the first page of names directly below a prefix that can lead to paths greater than ``after``."""
+        """List one level below a path prefix on the vault server, and return the first page of names.
+
+        Names are skipped if they, and all paths below them, sort no later than the full path ``after``.
+        """
         if after.startswith(prefix):
             # The child prefix that contains ``after`` sorts directly after its own name without the slash.
             child_name = after[len(prefix) :].split("/", 1)[0]
@@ -126,7 +132,10 @@ class Listing:
 
 
 def _is_object_prefix(path: str) -> bool:
-    """Return whether a listed path is a prefix whose depth and last segment allow it to contain vault objects."""
+    """Return whether a path in a vault server's listing is a folder that can contain valid vault objects.
+
+    It must end with a slash, not be nested too deeply, and have a valid last segment.
+    """
     if not path.endswith("/") or path.count("/") > _MAX_DEPTH:
         return False
 

@@ -42,9 +42,10 @@ class Product:
 
 
 def identify_product(health: Mapping[str, Any]) -> Product | None:
-    """Return a vault server's capabilities from the body of its ``sys/health`` response.
+    """Return what a vault server supports, such as paginated lists, from the body of its health endpoint's response.
 
-    Return None while a current OpenBao has no cluster ID, without which it ignores the forwarding headers.
+    Return None if OpenBao 2.7 or later reports no cluster ID yet. The client needs that ID for the HTTP headers that
+    make a node forward reads to the cluster's leader.
     """
     version = _parse_version(str(health.get("version")))
 

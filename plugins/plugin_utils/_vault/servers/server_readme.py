@@ -33,9 +33,10 @@ class ReadmeOutcome:
 
 
 def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
-    """Store the emergency recovery instructions as the KV secret README, if it is missing or outdated.
+    """Store the instructions for recovering keys without this software on a vault server, if missing or outdated.
 
-    Return the result entry and the diff for the task. A lack of permission is only a warning.
+    They are the key-value secret README. Return the result entry and the diff for the task. A lack of permission is
+    only a warning.
 
     Raises:
         VaultError: The server refuses for a reason other than the credential's permissions.
@@ -82,7 +83,7 @@ def _hash_pages(pages: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _build_forbidden_outcome(path: str) -> ReadmeOutcome:
-    """Return an outcome with the warning that the credential may not write the README secret."""
+    """Return a result that only warns that the credential may not store the key recovery instructions at ``path``."""
     return ReadmeOutcome(
         warnings=[
             f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without "

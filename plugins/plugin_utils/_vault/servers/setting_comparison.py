@@ -36,14 +36,14 @@ def is_same_value(desired: object, existing: object) -> bool:
 
 
 def is_long_enough(desired: object, existing: object) -> bool:
-    """Return whether the server's duration is at least as long as the desired one."""
+    """Return whether the duration ``existing`` is at least ``desired``. Each is in seconds, or like ``1h30m``."""
     minimum = _normalize_duration(desired)
     seconds = _normalize_duration(existing)
     return isinstance(minimum, float) and isinstance(seconds, float) and seconds >= minimum
 
 
 def _normalize_list(value: object) -> list[str]:
-    """Return the sorted, normalized items of a list or of a comma-separated string."""
+    """Return the items of a list or comma-separated string as sorted, trimmed text, with IP addresses in CIDR form."""
     if value is None or value == "":
         return []
 
