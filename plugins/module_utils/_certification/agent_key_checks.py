@@ -35,14 +35,14 @@ _REMEDY = "No certificate was issued. Use another card, a P-256 key on an OpenPG
 
 
 def check_share_decryption(option: str, certificate: Any, key: Any) -> None:
-    """Test a key recovery agent's private key: raise OpenError unless it decrypts CMS data sent to its certificate.
+    """Raise OpenError unless a private key can decrypt a CMS test message that is encrypted to its certificate.
 
-    The agent's secret shares will be encrypted in the same way.
+    The key belongs to a key recovery agent, whose Shamir shares will be encrypted in the same way.
 
     Args:
         option: The name of the option that specifies the key, for error messages.
         certificate: The key's ``x509.Certificate``.
-        key: A private key from ``personal_keys.open_keys``.
+        key: The private key object, loaded from a file or on a smart card.
     """
     recipient = certificate.public_bytes(Encoding.DER)
     plaintext = os.urandom(32)

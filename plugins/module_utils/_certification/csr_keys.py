@@ -101,7 +101,8 @@ def read_possession_statement(item: KeyItem, key: Any, tokens: Any) -> Any:
 def determine_usage(item: KeyItem, key: Any) -> str:
     """Return a key's purpose, such as ``signature`` or ``key_transport``, and check that the key can get a CSR.
 
-    It is the purpose stored with the key, or else the option ``usage``, or else the only one that its algorithm allows.
+    The purpose is read from the key's PKCS#8 or PKCS#11 attributes. Failing that, it is the user's option
+    ``item["usage"]``, or else the only one that the algorithm allows. Raise OptionError if it is unknown or ambiguous.
     """
     declared = item["usage"]
     bound = key.facts.bound_usage if isinstance(key, PrivateKey) else key.determine_usage(declared)
@@ -133,11 +134,11 @@ def _check_key_suits_csr(usage: str, algorithm: str, has_possession: bool) -> No
 
 
 def check_archived(item: KeyItem, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
-    """Raise NotArchivedRefused if an encryption key is to be certified before it has been archived for recovery.
+    """Raise NotArchivedRefused if an encryption key is to be certified before it has been backed up for recovery.
 
-    The key counts as archived if ``state_dir`` has the receipt that archiving leaves, with the same ``usage``. The
-    option ``require_receipt`` can turn the check off. In check mode, return a warning instead, since the same run may
-    archive the key.
+    The backup leaves a receipt file in ``state_dir``, which must state the same key purpose (``usage``). The option
+    ``require_receipt`` can turn the check off. In check mode, return a warning instead of raising, since the same run
+    may back up the key. Otherwise return None.
     """
     if usage in usages.SIGNING or not item["require_receipt"]:
         return None

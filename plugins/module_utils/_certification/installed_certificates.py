@@ -42,9 +42,9 @@ def _build_state_path(state_dir: str, der: bytes, suffix: str) -> str:
 
 
 def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote | None:
-    """Return the stored CSR digest, CA and backup path for a file's first certificate; None if none are stored.
+    """Return how a file's first certificate was installed (CSR digest, CA, backup path); None if unrecorded.
 
-    Raise StateError if their file is damaged.
+    Raise StateError if the record is damaged.
     """
     if file is None or not file.certificates:
         return None
@@ -60,13 +60,13 @@ def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote 
 
 
 def build_note_file(state_dir: str, der: bytes, note: InstallationNote) -> safe_files.NewFile:
-    """Return the unwritten state file that records a certificate's CSR digest, CA and backup path."""
+    """Return the path and content of a file that records a certificate's CSR digest, CA and backup path."""
     content = canonical.dumps({"format": _FORMAT, **asdict(note)})
     return safe_files.NewFile(_build_state_path(state_dir, der, "json"), content)
 
 
 def build_backup_files(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
-    """Return an unwritten backup of a certificate file that will be replaced; [] if it has no certificates."""
+    """Return the path and content for a backup of a certificate file; [] if it has no certificates."""
     if file is None or not file.certificates:
         return []
     path = _build_state_path(state_dir, file.certificates[0].der, "pem")

@@ -63,9 +63,11 @@ class StoredCsrs:
     """The CSRs in a state directory."""
 
     def __init__(self, state_dir: str) -> None:
+        """Keep the CSRs that token keys sign at their generation in ``state_dir``, the host's state directory."""
         self._state_dir = state_dir
 
     def _build_path(self, key_id: str) -> str:
+        """Return the path of the PEM file that holds the CSR of the key with this ID."""
         return os.path.join(self._state_dir, "certificate_requests", f"{key_id}.pem")
 
     def sign(self, request: RequestOptions, draft: Draft) -> bytes:
@@ -77,6 +79,7 @@ class StoredCsrs:
         content = build_csr_content(request, draft.new.usage, draft.key_id, algorithm)
 
         def sign(message: bytes) -> bytes:
+            """Return the new token key's signature over ``message``, the CSR's to-be-signed bytes."""
             return signing.sign(draft.private, algorithm, content.signature_hash, message)
 
         return external_csr.write(content, draft.public_key, algorithm, sign)
@@ -111,7 +114,7 @@ class StoredCsrs:
         return existing.content, csr_profiles.read(existing.content), path
 
     def remove(self, key_id: str) -> None:
-        """Remove the stored CSR of a removed key."""
+        """Delete the CSR file that was saved when the token key with this ID was generated, if there is one."""
         path = self._build_path(key_id)
         if os.path.lexists(path):
             safe_files.remove(path)

@@ -45,7 +45,10 @@ _CONTENT_OPTIONS: Final = ("subject", "subject_alt_name", "extended_key_usage", 
 
 
 def _describe_csr(content: csr_profiles.Content) -> str:
-    """Describe a CSR's content by option: ``subject "CN=a", subject_alt_name DNS:a, DNS:b``."""
+    """Format a CSR's subject, alternative names, extended key usages and other extensions for an error message.
+
+    An example is ``subject "CN=a", subject_alt_name DNS:a, DNS:b``.
+    """
     facts = content.describe()
     descriptions = []
     for name in _CONTENT_OPTIONS:
@@ -94,9 +97,10 @@ class TokenKey:
         return declared if declared in usages.SIGNING else bound
 
     def build_csr_content(self, item: ContentOptions, usage: str) -> csr_profiles.Content:
-        """Return the subject and extensions for this token key's CSR, according to the options in ``item``.
+        """Return the subject and extensions for this token key's CSR, from the options in ``item`` and its purpose.
 
-        An encryption key that signed its only CSR when it was generated gets the content of that stored CSR.
+        An encryption key in an HSM can sign a CSR only while it is generated. For such a key, return the content of the
+        CSR that was saved then.
 
         Raises:
             OptionError: An option is invalid, or such a key has no stored CSR that matches the options.
@@ -136,6 +140,7 @@ class TokenKey:
             return external_csr.write_unsigned(content, facts.public_key)
 
         def sign(message: bytes) -> bytes:
+            """Return the token key's signature over ``message``, the CSR's to-be-signed bytes."""
             return signing.sign(self.handle, facts.algorithm, content.signature_hash, message, self.login)
 
         return external_csr.write(content, facts.public_key, facts.algorithm, sign)
@@ -197,6 +202,7 @@ class TokenKeys:
         handle = key.handle
 
         def sign(message: bytes, hash_name: str | None) -> bytes:
+            """Sign ``message`` with the token key. ``hash_name`` is None for an algorithm without a separate hash."""
             return signing.sign(handle, facts.algorithm, hash_name, message, key.login)
 
         return Signer(serialization.load_der_public_key(facts.public_key), sign)

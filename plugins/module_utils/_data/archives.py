@@ -81,7 +81,9 @@ def has_encrypted_content(archive_file: Any, certain_only: bool = True) -> bool:
 
 @contextlib.contextmanager
 def unpack(archive_file: Any, parent: str | None) -> Iterator[extracted_files.ExtractedFiles | None]:
-    """Extract an archive into a temporary directory and yield that, or yield None if nothing in it can be encrypted.
+    """Extract a ZIP or tar archive into a temporary directory, and yield that with any error about skipped files.
+
+    Yield None, without extracting anything, if a scan shows that the archive has no encrypted content.
 
     Args:
         archive_file: The open ZIP or tar archive, positioned at its start.

@@ -50,6 +50,8 @@ _OPENERS: dict[str, Callable[..., Any]] = {GZIP: gzip.open, BZIP2: bz2.open, XZ:
 def decompress(kind: str, content: bytes, max_size: int) -> tuple[bytes, bool]:
     """Return at most ``max_size`` bytes of the decompressed content, and whether that is all of it.
 
+    ``kind`` is the compression format: ``gzip``, ``bzip2``, ``xz`` or ``zstd``.
+
     Raises:
         DataDamaged: The content is truncated or altered.
         DataUnsupported: The content needs the program ``zstd``, which is not installed.
@@ -110,7 +112,7 @@ def compress(kind: str, content: bytes) -> bytes:
 
 @contextlib.contextmanager
 def open_reader(kind: str, file: Any) -> Iterator[Any]:
-    """Yield a reader of the decompressed content of an open file."""
+    """Yield a reader that decompresses an open file. ``kind`` is ``gzip``, ``bzip2``, ``xz`` or ``zstd``."""
     if kind != ZSTD:
         with _OPENERS[kind](file) as reader:
             yield reader
@@ -127,6 +129,7 @@ class _ProcessReader:
     """A reader of a process's standard output that accepts the end of the output only if the process succeeds."""
 
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        """Wrap a running decompression program, whose standard output is to be read like a file."""
         self._process = process
 
     def read(self, size: int) -> bytes:

@@ -65,10 +65,11 @@ class FileResult:
 
 
 def write_outputs(job: DirectoryJob, results: list[FileResult]) -> list[FileResult]:
-    """Write the decrypted or copied content of each file in ``results`` to its destination, unless it is there.
+    """Write the decrypted or copied content of each file in ``results`` to its destination, unless already written.
 
-    An existing file is replaced only if it is a copy of the source file, or an earlier run's output whose plaintext
-    would not be lost. Return the results in the same order, with any write error and without their content.
+    An existing file is replaced only if it is a copy of the encrypted input, or if an earlier run wrote it and
+    decrypted nothing that this run could not. Return the results in the same order, with any write error and without
+    their content.
     """
     finished: list[FileResult] = []
     to_create: list[FileResult] = []

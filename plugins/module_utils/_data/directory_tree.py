@@ -121,7 +121,10 @@ def recover(
 
 
 def list_outputs(dest: str, journal_path: str) -> set[str]:
-    """Return the paths of the files that earlier runs wrote below an output directory, and that are unmodified."""
+    """Return the paths of the files below ``dest`` that earlier decryption runs wrote, and that are unmodified.
+
+    ``journal_path`` is the file in which those runs listed what they wrote.
+    """
     journal = OutputJournal(journal_path, {}, check_mode=True)
     outputs = set()
     for file in list_files(dest):
@@ -196,8 +199,9 @@ def _detect_file_kind(src: str, file: File) -> str:
 def _decrypt_content(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[ItemOutcome, bytes | None]:
     """Decrypt ``data``, the content of the file ``src``, and return its report entry and its plaintext.
 
-    The plaintext is None if the file is to be copied unchanged. ``kind`` is the detected format. If it is empty, the
-    file fails if it has encrypted content, or is an unsupported archive or a Windows disk image.
+    The plaintext is None if the file is to be copied unchanged. ``kind`` is the detected format, such as ``cms``, or ""
+    if it is unknown. A file of unknown format is reported as failed if it has encrypted content, or is an unsupported
+    archive or a Windows disk image.
     """
     if kind:
         item, content = single_messages.decrypt(data, kind, keys)
@@ -239,7 +243,7 @@ def _recover_streamed(job: DirectoryJob, result: FileResult, tally: Tally, progr
     file_tally = FileTally(tally, result.file.path)
 
     def record_output(_source_state: FileState, output_state: FileState) -> None:
-        """Add the output to the journal of written files, with the number of messages that each key decrypted."""
+        """Record a written file's size, time and inode, and how many messages each key decrypted, for later runs."""
         job.journal.record_output(result.dest, output_state, {"key_ids": file_tally.key_ids})
 
     file_job = streamed_files.FileJob(
@@ -263,7 +267,10 @@ def _recover_streamed(job: DirectoryJob, result: FileResult, tally: Tally, progr
 def _recover_container(
     job: DirectoryJob, result: FileResult, tally: Tally, progress: Callable[[int], object]
 ) -> tuple[bool, set[str]]:
-    """Decrypt the files in an archive or Outlook data file into a directory next to its copy in the output.
+    """Extract a ZIP or tar archive or an Outlook .pst file, and decrypt its files into a new output directory.
+
+    ``result`` has the archive's path, format and destination; the directory is that destination plus ``.files`` or
+    ``.mails``. ``tally`` counts the successes and failures, and ``progress`` is called with the bytes processed.
 
     Returns:
         Whether any output changed or would change, and the output paths.

@@ -76,12 +76,15 @@ class SourceOutcome:
 
 
 def get_directory(state_dir: str) -> str:
-    """Return the subdirectory of the state directory that holds the records of data recovery."""
+    """Return the subdirectory of ``state_dir`` in which the results of decrypting mail and files are recorded."""
     return os.path.join(state_dir, "data")
 
 
 def get_items_path(state_dir: str, source: Source) -> str:
-    """Return the path of the state file that reports on each message or file of one input to decrypt (``source``)."""
+    """Return the path of the file in ``state_dir`` that lists which messages or files of an input were decrypted.
+
+    ``source`` names the input, such as a mailbox or a directory, and its destination.
+    """
     return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.items")
 
 
@@ -200,9 +203,9 @@ def read_lines(state_dir: str, outcome: SourceOutcome) -> Iterator[bytes]:
 
 
 def remove(state_dir: str, sources: Sequence[Source]) -> None:
-    """Remove the state files that record the decryption of these inputs.
+    """Delete the files in ``state_dir`` that record the results of decrypting these input files or directories.
 
-    They are no longer needed once the output directory has a signed summary, which shows that the work is done.
+    They let later runs skip finished work, and are no longer needed once the output directory is marked as complete.
 
     Raises:
         FileError: A record cannot be removed.

@@ -87,15 +87,19 @@ _MAX_PATTERN_LENGTH = max(len(pattern) for pattern in _PATTERNS)
 
 
 def count_encrypted(content: Any) -> dict[str, int]:
-    """Count the encrypted CMS, RMS and OpenPGP messages in bytes-like content, by kind."""
+    """Count the encrypted messages in bytes-like content by their magic bytes, and return the counts by format.
+
+    The formats are CMS, OpenPGP and Microsoft Rights Management.
+    """
     # Line breaks are removed, because a marker may span two lines of base64.
     return _count_markers(bytes(content).translate(None, _LINE_ENDS))
 
 
 def _count_markers(text: bytes) -> dict[str, int]:
-    """Count the encrypted CMS, RMS and OpenPGP messages in content without line breaks, by format.
+    """Count the encrypted messages (CMS, OpenPGP, Microsoft Rights Management) in ``text``, by format.
 
-    A quick search for the common parts of their magic bytes comes first, so that most content needs no full count.
+    ``text`` must have no line breaks. A quick search for the common parts of the formats' magic bytes comes first, so
+    that most content needs no full count.
     """
     for stem in _STEMS:
         if stem in text:
@@ -104,7 +108,10 @@ def _count_markers(text: bytes) -> dict[str, int]:
 
 
 def _count_patterns(text: bytes) -> dict[str, int]:
-    """Count the magic bytes of encrypted CMS, RMS and OpenPGP messages by format, omitting formats without any."""
+    """Count the magic bytes of encrypted messages (CMS, OpenPGP, Microsoft Rights Management) in ``text``, by format.
+
+    Formats that do not occur are omitted.
+    """
     counts = {}
     for marker in _MARKERS:
         count = sum(text.count(pattern) for pattern in marker.patterns)
@@ -114,7 +121,10 @@ def _count_patterns(text: bytes) -> dict[str, int]:
 
 
 def count_in_chunks(chunks: Iterable[bytes]) -> int:
-    """Count the encrypted CMS, RMS and OpenPGP messages in a byte stream by their magic bytes, even across chunks."""
+    """Count the encrypted messages (CMS, OpenPGP, Microsoft Rights Management) in a byte stream.
+
+    They are recognized by their magic bytes, even if these span two chunks.
+    """
     total = 0
     overlap = b""
     for chunk in chunks:

@@ -111,12 +111,12 @@ class ItemOutcome:
 
 
 def describe_failure(error: KeyopsError, name: str = "") -> ItemOutcome:
-    """Return the outcome for a message or file that failed with this error."""
+    """Return the report entry for a message or file, called ``name``, that this error kept from being decrypted."""
     return ItemOutcome(name, FAILED, type(error).__name__, str(error))
 
 
 def format_report_line(src: str, item: ItemOutcome) -> bytes:
-    """Format the outcome for one message or file of the source ``src`` as a line of the JSON report."""
+    """Return one line of JSON that reports whether a message or file of the input at the path ``src`` was decrypted."""
     row = {"src": src, **item.to_row()}
     return json.dumps(row, ensure_ascii=True, sort_keys=True).encode() + b"\n"
 

@@ -66,7 +66,7 @@ def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | I
 
 
 def build_origin(item: ItemOutcome, source: bytes) -> Origin:
-    """Return the record of how a file was decrypted, for later runs: the IDs of the keys that ``item`` lists.
+    """Return a record of which keys decrypted a file, taken from its report entry ``item``, to store for later runs.
 
     If the whole file was decrypted, the record also has the digest of ``source``, its encrypted content.
     """

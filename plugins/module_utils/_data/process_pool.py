@@ -110,7 +110,7 @@ def map_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_count
 
 
 def _chain(first: Any, second: Any, rest: Iterator[Any]) -> Iterator[Any]:
-    """Yield the two tasks that were read ahead, followed by the remaining tasks."""
+    """Yield ``first``, ``second``, and then the items of ``rest``."""
     yield first
     yield second
     yield from rest
@@ -120,6 +120,7 @@ class _Worker:
     """The parent's handle of one worker process: its process ID and the pipes for tasks and results."""
 
     def __init__(self, pid: int, task_pipe: int, result_pipe: int) -> None:
+        """Store a worker process's ID, and the descriptors of the pipes that send it tasks and receive its results."""
         self.pid = pid
         self._task_pipe = task_pipe
         self._result_pipe = result_pipe
@@ -170,7 +171,10 @@ def _start_workers(work: Callable[[Any], Any], count: int) -> Iterator[list[_Wor
 
 
 def _fork_worker(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
-    """Fork a worker process that applies ``work`` to its tasks, and return its handle. The child never returns."""
+    """Fork a worker process that applies ``work`` to its tasks, and return its handle. The child never returns.
+
+    The child closes its inherited copies of the pipes to ``other_workers``, the workers that were forked earlier.
+    """
     task_reader, task_writer = os.pipe()
     result_reader, result_writer = os.pipe()
     with contextlib.suppress(OSError):  # a smaller pipe is only slower

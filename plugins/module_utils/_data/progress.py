@@ -72,7 +72,7 @@ class Progress:
         self._position["src"] = src
 
     def add_finished_sources(self, count: int) -> None:
-        """Add ``count`` finished inputs, each a single message or file, and update the progress file if that is due."""
+        """Count ``count`` more input files as processed, and rewrite the progress file, at most every few seconds."""
         self._position["source"] += count
         self._position["src"] = ""
         self._write({})
@@ -84,7 +84,7 @@ class Progress:
         """
 
         def report_progress(processed_bytes: int) -> None:
-            """Update the progress file, if that is due, with the bytes and messages of this input processed so far."""
+            """Write the bytes and messages processed so far to the progress file, at most every few seconds."""
             source_progress: _SourceProgress = {
                 "bytes": processed_bytes,
                 "size": size,

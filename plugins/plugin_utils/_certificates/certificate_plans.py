@@ -76,7 +76,10 @@ class CertificatePlan:
 
     @property
     def needs_certificate(self) -> bool:
-        """Whether the key needs a new certificate, and none that was issued for its current CSR has been rejected."""
+        """Whether a new certificate must be obtained for the key, because it has none that can be kept.
+
+        It is False if the CA has already answered the same CSR with a certificate that failed validation.
+        """
         return bool(self.problem) and self.refusal is None
 
     @property

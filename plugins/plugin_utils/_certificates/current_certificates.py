@@ -58,7 +58,10 @@ class HostCsr:
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
     def compute_order_digest(self, item: KeyItem) -> str:
-        """Return a digest of this CSR's content and the ``issuer_id`` in ``item``, to detect a repeated CA order."""
+        """Return a digest of what this CSR requests and of the CA that is to sign it (``item["issuer_id"]``).
+
+        A later run compares it, so as not to order a certificate again that has already failed validation.
+        """
         issuer_id = item["issuer_id"] or ""
         return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
 
@@ -108,7 +111,10 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
 
 
 def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:
-    """Return a CSR's content and the algorithm of its key, or raise OptionError if the CSR is unreadable."""
+    """Return what a PEM CSR requests (subject and extensions), and the name of its key's algorithm.
+
+    If it is unreadable, raise OptionError, naming ``path``, its file.
+    """
     try:
         csr = x509.load_pem_x509_csr(pem.encode())
         content = csr_profiles.extract_content(csr)
@@ -172,9 +178,10 @@ def evaluate_current_certificate(
 
 
 def _require_leaf_first(current: IssuedCertificate, key_id: str) -> None:
-    """Raise OptionError if the key's certificate is in the file, but not at its beginning.
+    """Raise OptionError if a certificate file has the certificate of the key ``key_id``, but not in first place.
 
-    A chain in the wrong order would otherwise be mistaken for another key's certificate, and be replaced.
+    ``current`` is the parsed file. A chain in the wrong order would otherwise be mistaken for another key's
+    certificate, and be replaced.
     """
     key_ids = []
     for certificate in current.chain:

@@ -76,7 +76,7 @@ class IssuedCertificate:
 
     @property
     def validity(self) -> tuple[datetime.datetime, datetime.datetime]:
-        """The certificate's notBefore and notAfter. ``require_currently_valid`` refuses one that lacks either."""
+        """The start and the end of the certificate's validity period (notBefore and notAfter)."""
         begin = times.parse(self.description["not_before"] or "")
         end = times.parse(self.description["not_after"] or "")
         return begin, end
@@ -254,11 +254,11 @@ def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCert
 
 
 def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
-    """Raise CertificateRefused if the certificate has no key usage extension, or a bit that is not allowed.
+    """Raise CertificateRefused if a certificate lacks the key usage extension, or has a bit outside ``allowed_bits``.
 
     There are two exceptions, which depend on ``usage``, the purpose of the key. The TLS certificate of an
-    authentication key may have the usual TLS bits. The Windows EFS certificate of an encryption key may lack the
-    extension.
+    authentication key may have the usual TLS bits. An encryption key's certificate for the Windows Encrypting File
+    System may lack the extension.
     """
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
     surplus = []
@@ -302,7 +302,10 @@ def _validate_extended_key_usage(facts: CertificateFacts, requested: Content, us
 
 
 def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) -> None:
-    """Verify the certificate's signature against its issuer, if that is known, and each signature within its chain."""
+    """Raise CertificateRefused unless each certificate of the chain is signed by the one that follows it.
+
+    The first must also be signed by ``issued_by``, the issuing CA's PEM certificate, unless that is None.
+    """
     chain = certificate.chain
     if issued_by is not None:
         issuer = read(issued_by).chain[0]

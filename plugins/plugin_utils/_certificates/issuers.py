@@ -52,9 +52,10 @@ class IssuerGroup(TypedDict):
 
 
 def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
-    """Return the CA settings for an entry of ``keyops_keys``: its own option ``issuer``, or else ``default``.
+    """Return the settings of the CA that certifies a key: the key's own option ``issuer``, or else ``default``.
 
-    Return None if the key gets no certificate: it has no issuer or no CSR, or is to be removed.
+    ``item`` is the key's entry in the inventory. Return None if the key gets no certificate: it has no issuer or no
+    CSR, or is to be removed.
 
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
@@ -81,8 +82,9 @@ def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | Non
 def validate_issuer(issuer: object, key: str) -> dict[str, Any]:
     """Validate the option ``issuer``, which configures a key's CA, and return a copy of it.
 
-    Raise OptionError, naming ``key``, unless it has exactly one of the members ``acme``, ``pki``, ``authority`` and
-    ``tasks``, with the settings that this kind of CA takes.
+    It must have exactly one member, with the settings for that kind of CA: ``acme``, ``pki`` (OpenBao's PKI secrets
+    engine), ``authority`` (the user's own CA key) or ``tasks`` (the user's task file). Otherwise raise OptionError,
+    naming ``key``, the path or URI of the key to be certified.
     """
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _SETTINGS_BY_KIND:
         raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_SETTINGS_BY_KIND)}")
@@ -112,7 +114,7 @@ def split_issuer(issuer: Mapping[str, Any]) -> tuple[str, Any]:
 
 
 def get_certificate_path(item: Mapping[str, Any]) -> str:
-    """Return the certificate path for an entry of ``keyops_keys`` that has a CSR.
+    """Return the path of a key's certificate file, given the key's inventory entry, which must specify a CSR.
 
     Without the option ``certificate``, it is derived from the CSR's path: ``mail.csr`` gives ``mail.pem``.
 
@@ -166,9 +168,10 @@ def needs_separate_tasks(issuer: Mapping[str, Any]) -> bool:
 
 
 def list_warnings(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
-    """Return a warning if a configured CA's host is not among the inventory's ``hosts``, or its file is unreadable.
+    """Return a warning if the settings of a CA name an unknown host or an unreadable CA certificate; otherwise [].
 
-    That file is the CA's certificate on the controller. Only an issuer of the kind ``authority`` is checked.
+    ``hosts`` are the inventory's host names. Only a CA that signs with the user's own key file or token is checked, and
+    its certificate only if that is on the controller.
     """
     settings = issuer.get("authority", {})
     if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
@@ -201,9 +204,10 @@ def _get_days_option(settings: object) -> dict[str, object]:
 
 
 def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options that tell the module key_rotation which CA a key uses: ``issuer_id`` and any ACME server.
+    """Return the options that tell the module key_rotation which CA certifies a key, given that CA's settings.
 
-    They are sent to the managed host, so they contain no credentials.
+    ``issuer_id`` is a string that identifies the CA. For an ACME CA, ``acme`` has its directory URL and any TLS trust
+    anchor. The options are sent to the managed host, so they contain no credentials.
     """
     acme_settings = issuer.get("acme", {})
     acme_server = {name: value for name, value in acme_settings.items() if name in ("directory", "ca_cert")}
@@ -252,7 +256,11 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
 
 
 def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str, Any]:
-    """Convert an entry of ``keyops_keys`` to one of key_certificate's option ``keys``, without the CA's options."""
+    """Convert a key's inventory entry to the options with which the module key_certificate gets its certificate.
+
+    They are the key's location and purpose, the certificate's path, and the CSR and renewal options, but not the CA's
+    settings. The key's passphrase is included only if ``with_passphrase`` is set.
+    """
     csr_options = {name: value for name, value in key["request"].items() if name in _CSR_OPTIONS}
     item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
     if key.get("usage"):

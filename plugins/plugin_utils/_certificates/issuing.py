@@ -97,7 +97,10 @@ def submit(
 
 
 def _validate_options(spec: ArgumentSpec, options: dict[str, Any], context: IssuerContext) -> dict[str, Any]:
-    """Validate an issuer's options against its module's argument spec, and return them with the defaults."""
+    """Validate the user's settings for a CA against an Ansible argument spec, and return them with the defaults.
+
+    Warnings are added to ``context.warnings``. Raise OptionError if a setting is invalid.
+    """
     try:
         params, warnings = validation.read(spec, options)
     except OptionError as error:
@@ -109,7 +112,10 @@ def _validate_options(spec: ArgumentSpec, options: dict[str, Any], context: Issu
 def _sign_with_file_ca(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
-    """Sign the CSRs with a CA whose key is in a file on the controller."""
+    """Sign the CSRs in ``orders`` with a CA key file on the controller, and return an Ansible module result.
+
+    ``settings`` names the CA's key and certificate. The result lists the certificate or the error for each CSR.
+    """
     # Not at the top: it costs about 35 ms, and a run with nothing to sign does not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
@@ -167,7 +173,10 @@ def _sign_with_pki_engine(
 def _order_by_acme(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
-    """Obtain certificates by ACME, and publish the HTTP-01 challenges in the host's webroot meanwhile."""
+    """Obtain a certificate by ACME for each CSR in ``orders``, and return an Ansible module result that lists them.
+
+    The HTTP-01 challenge files are written to the managed host's web server directory, and removed afterwards.
+    """
     # Not at the top: it costs about 90 ms, and needs the optional library acme.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps
 

@@ -81,7 +81,10 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
 
 
 def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Outcome:
-    """Parse a certificate and call ``revoke`` for it. The outcome for a malformed certificate is ``unknown``."""
+    """Parse a DER certificate, call ``revoke`` for it, and return that call's report of whether it was revoked.
+
+    For a malformed certificate, ``revoke`` is not called, and the report has the state ``unknown`` and the reason.
+    """
     try:
         certificate = x509.load_der_x509_certificate(der)
     except (ValueError, x509.InvalidVersion):
@@ -90,9 +93,10 @@ def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Ou
 
 
 def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
-    """Merge the revocation results of several CAs, and return one outcome for each distinct certificate.
+    """Merge the results of asking several CAs to revoke certificates, and return one outcome for each certificate.
 
-    ``revoked`` takes precedence over ``failed``, and ``failed`` over ``unknown``.
+    ``revoked`` takes precedence over ``failed``, and that over ``unknown`` (the CA does not know the certificate, or
+    cannot revoke).
 
     Args:
         attempts: For each CA, the ``certificates`` that it was given and the ``result`` of its task.

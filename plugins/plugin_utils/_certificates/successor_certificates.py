@@ -137,7 +137,7 @@ def _needs_revocation(certificate: issued.IssuedCertificate, key_id: str) -> boo
 
 
 def _describe_revocation_remedy(certificate: issued.IssuedCertificate) -> str:
-    """Return the sentence that asks the operator to revoke a refused certificate and remove its file."""
+    """Return a sentence that asks the operator to revoke a certificate that failed validation, and remove its file."""
     return f". Have the serial number {certificate.description['serial']} revoked, and remove the file to order another"
 
 
@@ -146,8 +146,9 @@ def _build_requirements(
 ) -> issued.Requirements:
     """Return the requirements that the certificate of the new key in a key rotation must meet.
 
-    They come from the key's CSR in ``file``, or else from ``usage``, the key's purpose. The certificate of an archived
-    key may allow only encryption; for other keys, additional key usages cause only a warning.
+    They come from the key's CSR in ``file``, or else from ``usage``, the key's purpose (None if it is unknown). If the
+    private key is backed up for recovery, its certificate may allow only encryption; for other keys, additional key
+    usages cause only a warning.
     """
     usage_bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
     requested = _parse_csr_content(file["request"])
@@ -170,7 +171,7 @@ def _build_requirements(
 
 
 def _parse_csr_content(text: str) -> Content | None:
-    """Return the content of a PEM CSR, or None if there is none or it requests more than can be compared."""
+    """Return the subject and extensions that a PEM CSR requests, or None if it is missing, malformed or unsupported."""
     try:
         return csr_profiles.extract_content(x509.load_pem_x509_csr(text.encode()))
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):

@@ -47,10 +47,11 @@ class RetentionChanges:
 
 
 def find_retention_changes(copy: Vault, vault: Vault) -> RetentionChanges:
-    """Find the legal holds and the records of destroyed key archives that a copy of the vault has and it lacks.
+    """Find the legal holds and deletion records that exist in ``copy`` but not in ``vault``.
 
-    The result includes the recovery agents' signed votes that authorize these destructions and any release of a hold.
-    Nothing is written.
+    ``vault`` is the store of key backups, and ``copy`` a replica of it. A legal hold forbids the deletion of a key's
+    backup. The result includes the signed approvals, by a quorum of key recovery agents, of these deletions and of any
+    release of a hold. Nothing is written.
     """
     missing = RetentionChanges()
 
@@ -79,15 +80,19 @@ def find_retention_changes(copy: Vault, vault: Vault) -> RetentionChanges:
 
 
 def _list_key_ids(vault: Vault, prefix: str) -> set[str]:
-    """Return the key IDs that have objects under a top-level vault prefix."""
+    """Return the IDs of the keys that have an entry ``<prefix><key ID>/...`` in the key backup store ``vault``.
+
+    ``prefix`` is a top-level directory, such as ``holds/``.
+    """
     return {path.split("/")[1] for path in vault.list(prefix)}
 
 
 def _add_decision(missing: RetentionChanges, copy: Vault, decision_id: str) -> None:
-    """Add the recovery agents' vote on a destruction or on a legal hold's release to the objects to be merged.
+    """Read a signed approval from ``copy``, a replica of the key backup store, into ``missing.objects``, by path.
 
-    The vote is read from ``copy``, a copy of the vault, into ``missing.objects``. If it is unreadable, its path is
-    added to ``missing.rejected`` instead.
+    In it, a quorum of key recovery agents consents to deleting key backups or to releasing a legal hold. ``missing``
+    collects what is to be copied to the main store. If the approval is unreadable, its path is added to
+    ``missing.rejected`` instead.
     """
     try:
         pages = decisions.read(copy, check_digest(decision_id)).pages
@@ -101,9 +106,10 @@ def _add_decision(missing: RetentionChanges, copy: Vault, decision_id: str) -> N
 def _add_holds(
     missing: RetentionChanges, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]
 ) -> set[str]:
-    """Add to ``missing`` a key's legal holds and their releases that only a copy of the vault has.
+    """Add to ``missing`` the legal holds on a key's backup, and their releases, that only a replica store has.
 
-    Return the IDs of the recovery agents' votes that authorize the added releases.
+    ``copy_holds`` and ``vault_holds`` are the serialized holds and releases in the replica and in the main store.
+    Return the IDs of the signed approvals that authorize the added releases.
     """
     unmatched = Counter(_get_hold_identity(decisions.parse_hold(content)) for content in vault_holds)
     # A release covers all earlier holds, so it is merged only if the vault has no hold that the agents did not see.
@@ -128,19 +134,23 @@ def _add_holds(
 
 
 def _get_hold_identity(hold: decisions.Hold) -> tuple[str, str, str]:
-    """Return the fields that identify a legal hold or release, regardless of its number."""
+    """Return the reason, approval ID and creation time that identify a legal hold on a key's backup, or its release.
+
+    Only a release has an approval ID. The sequence number is left out, because it may differ between replicas.
+    """
     return hold["reason"], hold["decision_id"], hold["created"]
 
 
 def pack_diverged_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
-    """Pack the event log entries that only a copy of the vault has into objects for the vault; return them by path.
+    """Pack the audit log entries that only ``copy``, a replica of the key backup store, has into JSON documents.
 
-    The result is empty if the vault has all of the copy's events, in its own log or from an earlier merge.
+    Return the documents by the path at which to create them in ``vault``, the main store. The result is empty if that
+    has all of the replica's entries, in its own log or from an earlier merge.
     """
     head = event_log.read_head(copy)
 
     def event_differs(number: int) -> bool:
-        """Return whether the event log entry with this number differs between the vault and its copy."""
+        """Return whether the audit log entry with this number differs between the key backup store and its replica."""
         path = paths.event(number)
         return copy.read([path]) != vault.read([path])
 
@@ -166,7 +176,7 @@ def pack_diverged_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
 
 
 def _split_events(events: Sequence[bytes]) -> Iterator[list[bytes]]:
-    """Split serialized events into consecutive groups that each fit one vault object."""
+    """Split serialized audit log entries into consecutive groups, each small enough to be stored as one document."""
     part: list[bytes] = []
     size = 0
     for event in events:

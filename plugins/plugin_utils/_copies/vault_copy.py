@@ -73,7 +73,10 @@ class Copier:
     """
 
     def __init__(self, source: Vault, destination: Vault, report_progress: Callable[[str, int], None]) -> None:
-        """Prepare a copy between two vaults. ``report_progress`` will get a path prefix and its object count so far."""
+        """Prepare to copy objects from one vault (a store of key backups) to another.
+
+        ``report_progress`` will be called with the current path prefix and the number of objects seen under it.
+        """
         self._source = source
         self._destination = destination
         self._report_progress = report_progress
@@ -126,10 +129,11 @@ class Copier:
         return self._complete(prefix, compare_all=False)
 
     def _complete(self, prefix: str, compare_all: bool) -> ObjectCounts:
-        """Copy what the destination vault lacks under a path prefix, and compare the copies with the source.
+        """Copy what the destination vault lacks under a path prefix, compare the copies, and return the counts.
 
-        With ``compare_all``, the existing objects are compared too. If a compared object is a placeholder for one that
-        was destroyed in the source, it is destroyed in the destination as well.
+        With ``compare_all``, the existing objects are compared with the source too. A destroyed object's path stays
+        reserved. So if a compared object is a dummy that only reserves such a path of the source, it is destroyed in
+        the destination as well.
         """
         count = ObjectCounts()
         for page in self._read_pages(prefix, count):
@@ -173,7 +177,10 @@ class Copier:
             self._report_progress(prefix, count.objects)
 
     def _refuse_additional(self, paths: list[str]) -> None:
-        """Raise VaultsDiffer unless these paths, which only the destination listed, now exist in the source too."""
+        """Raise VaultsDiffer if the destination vault has objects that the source vault lacks.
+
+        ``paths`` were listed only in the destination. They are looked up in the source again, as they may be new.
+        """
         # A concurrent migration may have copied objects that were added to the source after it was listed here.
         additional = sorted(set(paths) - self._source.exists(paths))
         if additional:
@@ -227,10 +234,11 @@ class Copier:
         return only_in_destination, len(paths) - len(in_source)
 
     def _copy(self, prefix: str, paths: list[str]) -> int:
-        """Copy these objects to the destination vault, and return how many of them were destroyed in the source.
+        """Copy the objects at these paths to the destination vault, and return how many the source has destroyed.
 
-        For such an object, a placeholder is created and destroyed in the destination, so its name cannot be reused.
-        Under the prefix ``records``, the encrypted keys and secret shares that the objects refer to are copied first.
+        A destroyed object has no content, but its path cannot be reused; a dummy is created and destroyed in the
+        destination for the same effect. Under the prefix ``records``, which has the metadata of key backups, the
+        encrypted keys and Shamir shares that the metadata refers to are copied first.
         """
         contents = self._source.read(paths)
         if prefix == "records":
@@ -244,9 +252,9 @@ class Copier:
         return len(destroyed)
 
     def _copy_referenced_objects(self, contents: Mapping[str, bytes]) -> None:
-        """Copy the encrypted keys and secret shares that these key archive records refer to, if they are missing.
+        """Copy the encrypted keys and Shamir shares of these key backups to the destination vault, if it lacks them.
 
-        ``contents`` has the serialized records by path. The copy is from the source vault to the destination vault.
+        ``contents`` has, by path, the serialized metadata of each backup, which names these objects.
         """
         records = iter(contents.values())
         while batch := list(itertools.islice(records, _RECORDS_PER_BATCH)):
@@ -260,7 +268,10 @@ class Copier:
 
 
 def _list_referenced_paths(content: bytes) -> frozenset[str]:
-    """Return the vault paths of the encrypted key and the secret shares that a key's archive record refers to."""
+    """Return the storage paths of the encrypted key and Shamir shares that a key backup's serialized metadata names.
+
+    The result is empty if the metadata is malformed.
+    """
     try:
         return list_object_paths(record.parse(content))
     except FormatError:

@@ -133,7 +133,10 @@ def read_octet_string(data: Buffer, octet_string: Element) -> list[Buffer]:
 
 
 def _gather_pieces(data: Buffer, start: int, stop: int, pieces: list[Buffer], depth: int) -> None:
-    """Append the content of each primitive octet string between two offsets to ``pieces``, including nested ones."""
+    """Append the content of each primitive BER octet string between two offsets to ``pieces``, recursively.
+
+    ``depth`` is the current nesting level of constructed octet strings, which is limited.
+    """
     offset = start
     while offset < stop:
         tag, piece_start, piece_stop, offset = read_element(data, offset, stop)

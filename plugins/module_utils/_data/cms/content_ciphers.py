@@ -153,7 +153,11 @@ class StreamDecryptor:
     """An incremental CBC or AES-GCM decryption. Its output must not be trusted until ``finish`` has succeeded."""
 
     def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> None:
-        """Start an incremental CBC or AES-GCM decryption. If ``tag`` is empty, the GCM tag ends the ciphertext."""
+        """Start an incremental CBC or AES-GCM decryption.
+
+        ``tag`` and ``aad`` are GCM's authentication tag and additional authenticated data. If ``tag`` is empty, the
+        last 16 bytes of the ciphertext are taken as the tag.
+        """
         self._tag = tag
         # The last bytes are held back. In CBC mode, they are plaintext that ends with the padding. In GCM mode without
         # a separate tag, they are the tag.

@@ -98,11 +98,11 @@ class Decryptor:
     """
 
     def __init__(self, name: str, private_key: Any, certificates: Iterable[bytes] = ()) -> None:
-        """Collect the recipient identifiers of a private key and its certificates.
+        """Wrap a private key for CMS decryption, and collect the identifiers by which messages may address it.
 
         Args:
             name: The key's name in reports.
-            private_key: A key object of the cryptography library or of ``_tokens.card``.
+            private_key: A key object of the cryptography library, or one with the same methods for a key on a token.
             certificates: The key's certificates in DER. A message may name any of them.
 
         Raises:
@@ -214,9 +214,10 @@ class Decryptor:
 
     @cached_property
     def _is_pkcs1_permitted(self) -> bool:
-        """Whether this host permits RSA PKCS#1 v1.5 decryption.
+        """Whether this host's crypto library permits RSA PKCS#1 v1.5 decryption, which FIPS mode may forbid.
 
-        A refusal cannot be distinguished from bad padding. Testing a message of our own avoids a padding oracle.
+        The library's refusal looks the same as bad padding. So a test message is decrypted instead of a real one, which
+        avoids a padding oracle.
         """
         try:
             sample = self.private_key.public_key().encrypt(b"sample", padding.PKCS1v15())

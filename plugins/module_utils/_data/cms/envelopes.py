@@ -114,9 +114,10 @@ class KeySearch:
         self.is_certain = False
 
     def try_keys(self, candidates: Sequence[Candidate], named: bool) -> None:
-        """Try to decrypt the CMS message with each candidate private key, and keep the most plausible plaintext.
+        """Try to decrypt the CMS message with each candidate private key, and keep the likeliest plaintext.
 
-        The search stops early once a key is certainly the right one.
+        A wrong key may yield random bytes with a valid padding, so the search stops early only once a key is certainly
+        the right one.
 
         Args:
             candidates: Pairs of an encrypted content key and a private key that may decrypt it.
@@ -145,8 +146,9 @@ class KeySearch:
     def try_unnamed_keys(self, candidates: Sequence[Candidate]) -> None:
         """Try to decrypt the CMS message with private keys whose certificates are not among its recipients.
 
-        Keys with a matching serial number are tried first. A key counts only if it really decrypts the content
-        key. Any other outcome means that the message is for other keys.
+        Each candidate pairs a recipient's encrypted content key with a private key. Keys whose certificate has that
+        recipient's serial number are tried first. A plaintext is kept, for ``get_best_result``, only if the content key
+        decrypts without error. Any other outcome means that the message is for other keys.
         """
         compatible = [
             (encrypted_key, key) for encrypted_key, key in candidates if key.matches_type_and_size(encrypted_key)
@@ -171,11 +173,14 @@ class KeySearch:
         return max(_MIN_TRIES, min(MAX_TRIES, affordable))
 
     def _try_key(self, encrypted_key: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
-        """Decrypt the message with one private key, and keep the plaintext if it is the most plausible so far.
+        """Decrypt the CMS message with one private key, and keep the plaintext if it is the likeliest so far.
+
+        A wrong key may yield random bytes with a valid padding. A plaintext ranks higher if its content key decrypted
+        without error, and then if its padding is longer.
 
         Args:
-            guessed: Whether the message names other certificates than the key's. The content is then left alone unless
-                the content key can be decrypted.
+            guessed: Whether the key is not among the message's recipients. The content is then decrypted only if the
+                content key decrypts without error.
         """
         envelope = self._envelope
         content_key, key_was_decrypted = key.try_decrypt_content_key(encrypted_key, envelope.cipher.key_size)
@@ -193,7 +198,9 @@ class KeySearch:
             self._best_plausibility = plausibility
 
     def get_best_result(self) -> DecryptedMessage:
-        """Return the most plausible plaintext that the tried keys gave for the CMS message, or raise the failure.
+        """Return the CMS message's plaintext and the private key that decrypted it, or raise why no tried key did.
+
+        If several keys seemed to decrypt the message, the result is the one least likely to be random bytes.
 
         Raises:
             NoKeyForData: None of the keys is a recipient.
@@ -210,7 +217,10 @@ class KeySearch:
 
 
 def _has_other_serial(candidate: Candidate) -> bool:
-    """Return whether none of the candidate key's certificates has the serial number that the recipient names."""
+    """Return whether no certificate of a private key has the serial number that a CMS recipient entry names.
+
+    ``candidate`` is the pair of that entry and the key.
+    """
     encrypted_key, key = candidate
     return not key.has_serial(encrypted_key.recipient.serial)
 

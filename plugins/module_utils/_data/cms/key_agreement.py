@@ -116,10 +116,10 @@ def _compute_shared_secret(private_key: Any, point: bytes) -> bytes:
 
 
 def _derive_wrapping_keys(secret: bytes, parameters: AgreementParameters, key_size: int) -> Iterator[bytes]:
-    """Yield each key-encryption key that the sender may have derived from an ECDH shared secret.
+    """Yield each key-encryption key that the sender of a CMS message may have derived from an ECDH shared secret.
 
-    There is only one, except for HKDF with user keying material. RFC 8418 section 2.2 uses the material as the salt.
-    Programs disagree on whether it also goes into the shared info, as in RFC 5753, and some put it only there.
+    There is only one, except for HKDF with user keying material (ukm). Mail programs use the ukm as the salt (RFC 8418
+    section 2.2), in the shared info (RFC 5753), or in both, so all three keys are yielded.
     """
     hash_name, kdf_name = SCHEMES[parameters.scheme]
     algorithm = getattr(hashes, hash_name.upper())()

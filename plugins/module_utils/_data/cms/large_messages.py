@@ -246,7 +246,10 @@ def _may_be_recipient(key: Decryptor, message: LargeMessage) -> bool:
 def _write_plaintext(
     message: LargeMessage, stream: content_ciphers.StreamDecryptor, output: streamed_output.HashingOutput
 ) -> None:
-    """Write the decrypted content to ``output``, inside a ContentInfo unless it is plain data."""
+    """Decrypt a CMS message's content with ``stream``, and write it to ``output``.
+
+    Unless the content type is id-data, the content is wrapped in a ContentInfo.
+    """
     needs_content_info = message.content_type != messages.DATA
     if needs_content_info:
         output.write(b"\x30\x80" + message.content_type + b"\xa0\x80")

@@ -133,7 +133,7 @@ def decode_first_bytes(data: bytes) -> bytes:
 def _trim_text(data: bytes) -> bytes:
     """Remove leading white space from a text, and what Windows adds: a byte-order mark and the NUL bytes of UTF-16.
 
-    A message may be too large for ``pem.plain``, which examines every line.
+    The text is not split into lines, because it may be very large.
     """
     if b"\0" in data[:8]:
         data = data.replace(b"\0", b"")
@@ -248,6 +248,7 @@ def _find_pem_body(data: bytes) -> bytes:
 
 
 def _decode_base64(text: bytes) -> bytes:
+    """Decode the base64 of a CMS message, and raise DataDamaged if it is malformed."""
     try:
         return base64.b64decode(text)
     except (binascii.Error, ValueError) as error:
@@ -306,9 +307,9 @@ def _read_envelope_fields(data: Buffer, content: ber_walk.Element, is_auth_envel
 
 
 def _split_off_auth_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
-    """Return the ciphertext pieces without their last 16 bytes, and these bytes as the authentication tag.
+    """Split the last 16 bytes, an AEAD tag, off a ciphertext in pieces; return the remaining pieces and the tag.
 
-    The tag size in the cipher's parameters is ignored.
+    The size is fixed, whatever tag size the CMS message states.
     """
     remaining = list(pieces)
     tag = b""
@@ -353,7 +354,9 @@ def read_authentication(data: Buffer, trailing_fields: Sequence[tuple[int, int, 
     """Return the authentication tag and the additional authenticated data of AuthEnvelopedData (RFC 5083 section 2.2).
 
     Args:
-        trailing_fields: The fields after the encrypted content, as tuples in the order of ``recipients.Field``.
+        data: The encoded message, or its end.
+        trailing_fields: For each BER element after the encrypted content, its tag and four offsets in ``data``: the
+            start and end of its content, and its own end and start.
     """
     fields = [recipients.Field(*field) for field in trailing_fields[:2]]  # the optional authAttrs, and the mac
 

@@ -120,10 +120,10 @@ def find_volumes(descriptor: int, path: str) -> list[FoundVolume]:
 
 
 def reject_windows_image(descriptor: int, path: str) -> None:
-    """Raise DataUnsupported if a file in a source directory is a disk or volume image that may contain EFS files.
+    """Raise DataUnsupported if an open file is an image of a Windows disk or volume, which may hold encrypted files.
 
-    Such an image must be given as a separate source. Any file may be passed: images of other disks, and damaged images,
-    count as ordinary files.
+    Such an image is not decrypted as part of a directory; the user must specify it separately. Any file may be passed:
+    images of other disks, and damaged images, raise nothing. ``path`` is the file's path, for error messages.
     """
     if not is_image(os.pread(descriptor, PROBE_SIZE, 0)):
         return
@@ -135,12 +135,19 @@ def reject_windows_image(descriptor: int, path: str) -> None:
 
 
 def _has_backup_boot_sector(read: partition_table.DiskReader, volume_end: int) -> bool:
-    """Return whether a volume's last sector, of 512 or 4096 bytes, is the copy of an NTFS boot sector."""
+    """Return whether a volume's last sector, of 512 or 4096 bytes, is the backup that NTFS keeps of its first sector.
+
+    ``read(offset, size)`` reads from the disk, and ``volume_end`` is the byte offset after the volume.
+    """
     return any(is_ntfs(read(volume_end - sector_size, 512)) for sector_size in (512, 4096))
 
 
 def _inspect_partition(read: partition_table.DiskReader, disk_size: int, partition: Partition) -> FoundVolume | None:
-    """Return a partition as an NTFS volume, or with the reason why it is unreadable; None for another file system."""
+    """Return the name, offset and size of a disk partition that may hold NTFS, or None for another file system.
+
+    If the partition is encrypted, damaged or unsupported, the result's ``problem`` is the error to report.
+    ``read(offset, size)`` reads from the disk.
+    """
     name = f"partition-{partition.number}"
     start = partition.start
     size = max(0, min(partition.size, disk_size - start))

@@ -54,9 +54,11 @@ def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray
 
 
 def _apply_sector_ivs(chained: bytes, ciphertext: bytes, file_offset: int, iv_bases: tuple[int, ...]) -> bytearray:
-    """Return the plaintext of EFS sectors that were decrypted as one CBC chain with an IV of zeros.
+    """Correct the first block of each 512-byte sector after all sectors were decrypted in one CBC pass with a zero IV.
 
-    The first block of each sector was XORed with the preceding ciphertext block. Undo that, and apply the sector's IV.
+    Windows EFS encrypts each sector with its own IV: the 64-bit constants ``iv_bases``, each plus the sector's file
+    offset. ``chained`` is the output of that pass over ``ciphertext``, which starts at ``file_offset``. So undo the XOR
+    with the preceding ciphertext block, apply the sector's IV, and return the plaintext.
     """
     plaintext = bytearray(chained)
     block_size = 8 * len(iv_bases)
@@ -78,7 +80,7 @@ def _apply_sector_ivs(chained: bytes, ciphertext: bytes, file_offset: int, iv_ba
 
 
 def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
-    """Decrypt EFS's variant of DESX in CBC mode, with an IV of zeros."""
+    """Decrypt in CBC mode, with a zero IV, using Windows EFS's variant of DESX (DES between two XORs with keys)."""
     des_key, outer_whitening, inner_whitening = _expand_desx_key(key)
     block_count = len(ciphertext) // 8
     # 3DES with three equal keys is single DES. The blocks are chained below.
@@ -98,7 +100,7 @@ def _xor(left: bytes | bytearray, right: bytes) -> bytes:
 
 
 def _expand_desx_key(key: bytes) -> tuple[bytes, bytes, bytes]:
-    """Derive the DES key and the outer and inner whitening keys from the DESX key of an EFS file."""
+    """Derive three keys from the DESX key of a Windows EFS file: the DES key, and those XORed before and after DES."""
     digest = hashlib.md5(key + b"Dan Simon  \0", usedforsecurity=False).digest()
     first, second, third, fourth = struct.unpack("<4I", digest)
     des_key = struct.pack("<II", first ^ second, third ^ fourth)

@@ -57,9 +57,9 @@ class Writer:
         self._cleanup.close()
 
     def write(self, file: EncryptedFile, path: str, file_key: FileKey | None) -> bool:
-        """Decrypt an EFS file to ``path``, and return False if an identical output already exists.
+        """Decrypt a Windows EFS file to ``path``. Return True if that is a change, or False if it is already there.
 
-        Without ``file_key``, the content is copied unchanged.
+        With ``file_key`` None, the content is copied without decryption. In check mode, ``path`` is not written.
         """
         existing = streamed_output.read_state_at(path)
         is_replaceable = False
@@ -90,8 +90,10 @@ class Writer:
         """Give a decrypted temporary file its final name. Return False if an identical file already has that name.
 
         Args:
-            existing: The state of the file that has the final name, if there is one.
-            is_replaceable: Whether that file is the unmodified output of an earlier run.
+            draft: The temporary file, with its final path.
+            existing: The size, modification time and inode of the file at that path, or None if there is none.
+            is_replaceable: Whether that file is the unmodified output of an earlier run. If not, FileError is raised
+                instead of overwriting it.
         """
         path = draft.file.path
         if existing is not None:
@@ -141,7 +143,10 @@ class Writer:
                 )
 
     def _write_content(self, data: Attribute, file_key: FileKey | None, descriptor: int) -> None:
-        """Write the content of an NTFS data attribute to an open file, keeping holes. With a key, decrypt it."""
+        """Copy a file's content from the NTFS volume to an open output file, decrypting it unless ``file_key`` is None.
+
+        ``data`` says where the volume stores the content. Sparse ranges stay sparse.
+        """
         if data.value:
             _write_at(descriptor, data.value, 0)
 

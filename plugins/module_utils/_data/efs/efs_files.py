@@ -86,7 +86,7 @@ class EncryptedFile:
 
     @property
     def is_encrypted(self) -> bool:
-        """Whether this stream is encrypted. An EFS file may also have unencrypted streams."""
+        """Whether this content of an NTFS file is encrypted. A file can have several contents (data streams)."""
         return bool(self.data.flags & ENCRYPTED)
 
 
@@ -100,12 +100,15 @@ class UnreadableFile:
 
     @property
     def name(self) -> str:
-        """The file's path as reports show it, or its record number if the path is unknown."""
+        """The file's path for reports, or ``record-<its number in the NTFS file table>`` if the path is unknown."""
         return "/".join(self.path) or f"record-{self.number}"
 
 
 def find_encrypted_files(volume: Volume) -> Iterator[list[EncryptedFile | UnreadableFile]]:
-    """Yield the data streams of each EFS file of a volume, in the order of the master file table."""
+    """Yield a list for each EFS-encrypted file of an NTFS volume, in the order of the volume's file table.
+
+    The list describes the file's main content and any additional named contents (alternate data streams).
+    """
     for record_number in volume.find_encrypted(_SEARCH_PATTERN):
         streams = read_streams(volume, record_number)
         if streams:
@@ -113,7 +116,11 @@ def find_encrypted_files(volume: Volume) -> Iterator[list[EncryptedFile | Unread
 
 
 def read_streams(volume: Volume, record_number: int) -> list[EncryptedFile | UnreadableFile]:
-    """Return the data streams of the EFS file in an MFT record, the main one first; none for any other record."""
+    """Describe the contents of the EFS-encrypted file with this number in an NTFS volume's file table.
+
+    The main content comes first, and then any additional named ones (alternate data streams). What cannot be read is an
+    ``UnreadableFile`` with the error. The list is empty for a directory or an unencrypted file.
+    """
     first_path: tuple[str, ...] = ()
     try:
         entry = volume.read_entry(record_number)
@@ -146,7 +153,11 @@ def read_streams(volume: Volume, record_number: int) -> list[EncryptedFile | Unr
 def _describe_stream(
     volume: Volume, entry: Entry, paths: list[tuple[str, ...]], holders: tuple[KeyHolder, ...], data: Attribute
 ) -> EncryptedFile | UnreadableFile:
-    """Describe one data stream of an EFS file, or the reason why the stream cannot be recovered."""
+    """Return the path, location and recipients of one content of an EFS-encrypted file, or why it is unreadable.
+
+    An NTFS file can have additional named contents, whose paths end in ``:name``. ``data`` is the content, ``entry``
+    the file's metadata, ``paths`` are its hard links, and ``holders`` the people to whom it is encrypted.
+    """
     stream_paths = paths
     if data.name:
         stream_paths = [(*directories, f"{name}:{data.name}") for *directories, name in paths]
@@ -159,7 +170,7 @@ def _describe_stream(
 
 
 def _find_stream_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
-    """Return the error that prevents the recovery of an EFS file's data stream, or None if there is none."""
+    """Return the error that prevents decrypting a Windows EFS file, such as an impossible size, or else None."""
     data = file.data
     if data.size and not file.is_encrypted and not data.name:
         return NotEncrypted("its content is not encrypted, although it has a key: copy it as it is")
@@ -226,9 +237,10 @@ class FileSelection:
         self._requested = list(self._unmatched.values())
 
     def match_file(self, file: EncryptedFile | UnreadableFile, partition: str = "") -> bool:
-        """Return whether an EFS file was requested, and mark the requested paths that match it as found.
+        """Return whether the user asked to decrypt this EFS file, and mark the user's paths that match it as found.
 
-        A file's path also selects its alternate data streams.
+        ``partition`` is the name of the file's partition, such as ``partition-2``, or "". A path also selects the
+        file's additional named contents (``file:name``).
         """
         if not self._requested:
             return True
@@ -259,7 +271,11 @@ class FileSelection:
 
 
 def _list_selecting_paths(file: EncryptedFile | UnreadableFile, partition: str) -> list[tuple[str, ...]]:
-    """Return all paths by which a user can select an EFS file: with and without its stream name and its partition."""
+    """Return all paths, as tuples of names, by which a user can ask for a file on an NTFS volume to be decrypted.
+
+    Each hard link counts, with and without the prefix ``partition`` (such as ``partition-2``), and with and without the
+    suffix ``:name`` that denotes an additional content of the file.
+    """
     own_paths = [file.path]
     if isinstance(file, EncryptedFile):
         own_paths.extend(file.other_paths)
@@ -300,7 +316,10 @@ def choose_relative_path(file: EncryptedFile) -> str:
 
 
 def _is_safe_component(component: str) -> bool:
-    """Return whether a file name from an untrusted volume is valid, is not reserved, and stays in its directory."""
+    """Return whether a file name from an untrusted volume can be used as one component of an output path.
+
+    It must be valid, stay in its directory, and not start with ``.keyops-``, the prefix of this collection's files.
+    """
     if component in ("", ".", "..") or "/" in component or "\0" in component or component.startswith(_RESERVED_PREFIX):
         return False
     return len(component.encode("utf-8", "surrogatepass")) <= _MAX_COMPONENT_SIZE

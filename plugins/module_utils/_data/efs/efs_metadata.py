@@ -59,6 +59,7 @@ class KeyHolder:
     key: EncryptedKey
 
     def __str__(self) -> str:
+        """Return the role, name and certificate thumbprint of this person who can decrypt a Windows EFS file."""
         return f"{self.role} {self.name or '?'} (certificate with SHA-1 {self.key.recipient.thumbprint.hex()})"
 
 
@@ -71,11 +72,13 @@ class FileKey:
 
 
 def read_key_holders(metadata: bytes) -> list[KeyHolder]:
-    """Return the users, and then the data recovery agents, that the ``$EFS`` attribute of a file lists.
+    """Parse a file's Windows EFS metadata, and return the users, and then the recovery agents, who can decrypt it.
+
+    Each has a name, a certificate thumbprint, and the file's key encrypted to that certificate.
 
     Raises:
-        DataDamaged: The attribute is malformed.
-        DataUnsupported: The attribute has a newer version.
+        DataDamaged: The metadata is malformed.
+        DataUnsupported: The metadata has a newer version.
     """
     (version,) = _unpack("<I", metadata, 8)
     users_offset, agents_offset = _unpack("<II", metadata, 64)
@@ -91,7 +94,9 @@ def read_key_holders(metadata: bytes) -> list[KeyHolder]:
 
 
 def parse_file_key(blob: bytes) -> FileKey:
-    """Parse a decrypted EFS file encryption key structure: length, entropy, cipher and key (MS-EFSR 2.2.2.1.5).
+    """Return the cipher name and symmetric key of a Windows EFS file, from its RSA-decrypted key structure.
+
+    The structure is specified in MS-EFSR 2.2.2.1.5.
 
     Raises:
         DataNotOpened: The structure is invalid, because the private key was wrong or the entry was altered.
@@ -111,7 +116,10 @@ def parse_file_key(blob: bytes) -> FileKey:
 
 
 def _read_key_list(metadata: bytes, offset: int, role: str) -> list[KeyHolder]:
-    """Parse the list of users (DDF) or data recovery agents (DRF) at an offset of the ``$EFS`` attribute."""
+    """Parse one list of the people who can decrypt a file, at an offset of the file's Windows EFS metadata.
+
+    ``role`` says whether it lists users or data recovery agents. Unsupported entries are skipped.
+    """
     (count,) = _unpack("<I", metadata, offset)
     if offset < _HEADER_SIZE or count > _MAX_ENTRIES:
         raise DataDamaged("its EFS metadata is damaged")
@@ -130,7 +138,10 @@ def _read_key_list(metadata: bytes, offset: int, role: str) -> list[KeyHolder]:
 
 
 def _read_key_list_entry(entry: bytes, role: str) -> KeyHolder | None:
-    """Parse the ``$EFS`` entry of one user or data recovery agent. Return None if it is unsupported or incomplete."""
+    """Parse one recipient in a file's Windows EFS metadata: name, certificate thumbprint and encrypted file key.
+
+    ``role`` is ``user`` or ``data recovery agent``. Return None if the entry is unsupported or incomplete.
+    """
     key_info_offset, key_size, key_offset = _unpack("<III", entry, 4)
     key_info_type, _data_size, data_offset = _unpack("<III", entry, key_info_offset + 8)
     if key_info_type != _THUMBPRINT_TYPE:
@@ -164,7 +175,7 @@ def _decode_display_name(encoded: bytes) -> str:
 
 
 def _unpack(struct_format: str, data: bytes, offset: int) -> tuple[int, ...]:
-    """Unpack integers at an offset of the ``$EFS`` attribute, and raise DataDamaged if the data is too short."""
+    """Call ``struct.unpack_from`` on a file's Windows EFS metadata, and raise DataDamaged if that is too short."""
     try:
         return struct.unpack_from(struct_format, data, offset)
     except struct.error as error:

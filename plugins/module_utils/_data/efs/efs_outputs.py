@@ -153,9 +153,10 @@ def _open_for_appending(path: str) -> int:
 
 
 def _read_journal(path: str) -> Iterator[tuple[str, _JournalEntry]]:
-    """Yield each valid entry of the journal of decrypted files, if the journal exists.
+    """Yield the valid entries of the log file that lists the decrypted files of earlier runs; none if it is missing.
 
-    An entry has a file's path, its recorded size, modification time and inode, and a record of what it came from.
+    Each is ``(path, (state, source))``. ``state`` is the file's size, modification time and inode. ``source`` is the
+    same for the disk image that it came from, or else has the IDs of the keys that decrypted it.
     """
     try:
         with streamed_output.open_regular_file(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:

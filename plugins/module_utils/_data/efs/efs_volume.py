@@ -204,7 +204,10 @@ class _VolumeDecryption:
             self._dest = os.path.join(image.dest, partition)
 
     def plan_batches(self) -> Iterator[list[_StreamTask]]:
-        """Yield a decryption task for each data stream of the requested EFS files, batched for worker processes."""
+        """Yield batches of tasks for worker processes, with one task for each EFS file that the user wants decrypted.
+
+        Each additional named content of a file (an NTFS alternate data stream) gets its own task.
+        """
         batch: list[_StreamTask] = []
         used_paths: set[str] = set()
         for streams in efs_files.find_encrypted_files(self._volume):
@@ -218,10 +221,10 @@ class _VolumeDecryption:
             yield batch
 
     def _plan_stream(self, file: EncryptedFile | UnreadableFile, index: int, used_paths: set[str]) -> _StreamTask:
-        """Choose a unique output path for one data stream of an EFS file, and return the task to decrypt it.
+        """Choose a unique output path for an EFS-encrypted file, and return the task to decrypt it.
 
-        ``index`` is the stream's position in the file. The path is added to ``used_paths``, and the stream's size is
-        counted against the limit for the whole disk image.
+        An NTFS file can have several contents (data streams); ``index`` says which one this is. The path is added to
+        ``used_paths``, and the size is counted against the limit for all output from the disk image.
         """
         if not isinstance(file, EncryptedFile):
             return _StreamTask(file.number, index, "", "")
@@ -237,7 +240,7 @@ class _VolumeDecryption:
         return _StreamTask(file.number, index, relative_path, problem)
 
     def decrypt_batch(self, batch: list[_StreamTask]) -> list[Outcome]:
-        """Decrypt a batch of data streams of EFS files to their output files, and return the result for each."""
+        """Decrypt the Windows EFS files that these tasks name to their output paths, and return the result for each."""
         record_number = -1
         streams = []
         outcomes = []
@@ -251,7 +254,7 @@ class _VolumeDecryption:
         return outcomes
 
     def _decrypt_file(self, file: EncryptedFile | UnreadableFile, task: _StreamTask) -> Outcome:
-        """Decrypt one data stream of an EFS file to its output. An error is returned as a failed result."""
+        """Decrypt a Windows EFS file to the output path in ``task``. An error is returned in the result, not raised."""
         path = os.path.join(self._dest, task.relative_path)
         name = file.name
         if self._partition:
@@ -281,7 +284,10 @@ class _VolumeDecryption:
 
 
 def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> ItemOutcome:
-    """Return the report entry for a file or partition that failed. A FormatError is reported as DataDamaged."""
+    """Return the report entry for a file or partition that could not be decrypted, with ``error`` as the reason.
+
+    ``warning`` is appended to the error's message. A FormatError is reported as DataDamaged.
+    """
     error_class = DataDamaged if isinstance(error, FormatError) else type(error)
     detail = str(error)
     if warning:

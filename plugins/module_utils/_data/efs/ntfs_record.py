@@ -106,7 +106,10 @@ class Entry:
     names: tuple[tuple[int, str], ...]
 
     def find_attribute(self, attribute_type: int, name: str = "") -> Attribute | None:
-        """Return the file's first NTFS attribute with this type and name, or None."""
+        """Return the file's first attribute with this type code and name, or None if it has none.
+
+        NTFS stores each part of a file, such as its name, its times or its content, as an attribute.
+        """
         for attribute in self.attributes:
             if attribute.kind == attribute_type and attribute.name == name:
                 return attribute
@@ -126,7 +129,10 @@ class Entry:
 
 
 def apply_fixups(record: bytes) -> bytes:
-    """Return an MFT record with the last two bytes of each 512-byte block restored from its update sequence array.
+    """Check that a record of the NTFS file table was written completely, and return it with its original bytes.
+
+    To detect torn writes, NTFS replaces the last two bytes of each 512-byte block by a check value, and saves the
+    original bytes in the record's header.
 
     Raises:
         FormatError: The data is not a valid record, or the record was only partly written.
@@ -154,7 +160,11 @@ def apply_fixups(record: bytes) -> bytes:
 
 
 def read_header(record: bytes) -> tuple[bool, bool, int]:
-    """Return whether an MFT record is in use, whether it is a directory, and which base record it extends (or 0)."""
+    """Return whether a record of the NTFS file table is in use, whether it is a directory, and its main record.
+
+    A file's metadata may overflow from its main record into further ones. The last value is the number of that main
+    record, or 0 if this is one itself. An invalid record gives ``(False, False, 0)``.
+    """
     if len(record) < _HEADER_SIZE or record[:4] != b"FILE":
         return False, False, 0
     (flags,) = struct.unpack_from("<H", record, 0x16)
@@ -163,7 +173,7 @@ def read_header(record: bytes) -> tuple[bool, bool, int]:
 
 
 def find_flagged_as_encrypted(records: bytes, record_size: int) -> Iterator[int]:
-    """Yield the index of each of these consecutive MFT records whose file has the flag "encrypted".
+    """Yield the index of each record in a chunk of the NTFS file table whose file is flagged as encrypted.
 
     Only complete records of NTFS 3.1 are considered. This is a fast scan for tables with millions of records; it does
     not validate them, so the caller must examine each result.
@@ -195,7 +205,9 @@ class AttributeFragment:
 
 
 def read_fragments(record: bytes) -> list[AttributeFragment]:
-    """Return the attribute fragments in one MFT record. An attribute may have further fragments in other records.
+    """Parse one record of the NTFS file table into a file's attributes, such as its name, times and content.
+
+    They are called fragments, because a large attribute may continue in other records.
 
     Raises:
         FormatError: The record is damaged.
@@ -215,7 +227,10 @@ def read_fragments(record: bytes) -> list[AttributeFragment]:
 
 
 def _read_fragment(attribute_type: int, encoded: bytes) -> AttributeFragment:
-    """Parse one resident or non-resident attribute of an MFT record, including its header."""
+    """Parse one attribute, such as a file's name or content, from its bytes in a record of the NTFS file table.
+
+    The result has the value itself if the record holds it, and otherwise the disk ranges at which it is stored.
+    """
     is_non_resident, name_length, name_offset, flags = struct.unpack_from("<BBHH", encoded, 8)
     name = encoded[name_offset : name_offset + 2 * name_length].decode("utf-16-le", "replace")
     if not is_non_resident:
@@ -243,10 +258,10 @@ def _read_fragment(attribute_type: int, encoded: bytes) -> AttributeFragment:
 
 
 def _read_data_runs(encoded: bytes) -> Iterator[DataRun]:
-    """Decode the data runs (ranges of clusters) of a non-resident NTFS attribute.
+    """Decode the list of disk ranges in which NTFS stores a file's content, and yield each one's start and length.
 
-    Each run has one byte with the sizes of its two fields: the number of clusters, and the distance of its first
-    cluster from that of the previous run. A run without a distance is a hole.
+    Both are counted in clusters (allocation units). A range is encoded as one byte with the sizes of two numbers, then
+    its length, and then its distance from the previous start. Without a distance, it is sparse and its start is None.
     """
     offset = 0
     first_cluster = 0
@@ -273,7 +288,9 @@ def _read_data_runs(encoded: bytes) -> Iterator[DataRun]:
 
 
 def assemble_attributes(fragments: Iterable[AttributeFragment]) -> tuple[Attribute, ...]:
-    """Assemble the attribute fragments from a file's MFT records into complete attributes, in no particular order.
+    """Join the pieces of an NTFS file's attributes (name, content and so on), and return these in no particular order.
+
+    A large attribute is split over several records of the volume's file table.
 
     Raises:
         FormatError: The first fragment of an attribute is missing.
@@ -293,7 +310,10 @@ def assemble_attributes(fragments: Iterable[AttributeFragment]) -> tuple[Attribu
 
 
 def _assemble_attribute(fragments: list[AttributeFragment]) -> Attribute:
-    """Concatenate the data runs of one NTFS attribute's sorted fragments, up to the first gap or overlap."""
+    """Join the sorted pieces of one NTFS attribute, such as a file's content, that spans several file table records.
+
+    Each piece lists disk ranges. The lists are concatenated up to the first gap or overlap.
+    """
     first = fragments[0]
     if first.first_vcn:
         raise FormatError(_DAMAGED)
@@ -309,7 +329,10 @@ def _assemble_attribute(fragments: list[AttributeFragment]) -> Attribute:
 
 
 def list_extension_records(attribute_list: bytes, base_number: int) -> list[int]:
-    """Return the numbers of the extension records that a file's attribute list refers to, each once.
+    """Return the numbers of the further records of the NTFS file table that a file's metadata overflows into.
+
+    ``attribute_list`` is the file's encoded index of its records. Each is returned once, except the file's main record,
+    ``base_number``.
 
     Raises:
         FormatError: There are implausibly many.
@@ -331,7 +354,10 @@ def list_extension_records(attribute_list: bytes, base_number: int) -> list[int]
 
 
 def parse_file_name(value: bytes) -> tuple[int, str] | None:
-    """Return the parent directory's record number and the name in a FILE_NAME attribute; None for a DOS short name."""
+    """Parse an NTFS file name entry into the parent directory's number in the volume's file table, and the name.
+
+    Return None if the entry is truncated, or is only the DOS 8.3 alias of a long name.
+    """
     if len(value) < 0x44 or value[0x41] == _DOS_NAMESPACE:
         return None
     (parent_reference,) = struct.unpack_from("<Q", value)

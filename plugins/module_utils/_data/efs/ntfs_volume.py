@@ -54,7 +54,7 @@ class Volume:
     """
 
     def __init__(self, descriptor: int, start: int, size: int) -> None:
-        """Read the boot sector of an NTFS volume, and locate its master file table.
+        """Read the first sector of an NTFS volume, and locate the table that has a record for each of its files.
 
         Args:
             descriptor: The open image or block device.
@@ -96,7 +96,10 @@ class Volume:
         raise FormatError("it is not an NTFS volume")
 
     def _locate_mft(self, first_cluster: int) -> None:
-        """Find all extents of the master file table, which the table's own first record describes."""
+        """Find and remember the disk ranges that hold the master file table (MFT), which lists an NTFS volume's files.
+
+        The table's first record, at the allocation unit ``first_cluster``, says where the rest is stored.
+        """
         # At first, only the position of record 0 is known.
         record_size = self._record_size
         first_run = DataRun(first_cluster, record_size // self.cluster_size + 1)
@@ -114,7 +117,10 @@ class Volume:
         self._extension_reads_left += _EXTENSION_READS_PER_RECORD * record_count
 
     def _set_mft(self, mft: Attribute) -> None:
-        """Use this data attribute as the master file table, and index its extents for reading records."""
+        """Remember where the NTFS file table (MFT) is stored, and index its disk ranges so that records can be read.
+
+        ``mft`` has the table's size and its disk ranges.
+        """
         self._mft = mft
         #: For each extent, its offset in the table, its offset in the volume (None for a hole), and its length.
         self._mft_extents: list[tuple[int, int | None, int]] = []
@@ -126,7 +132,10 @@ class Volume:
         self._mft_extent_starts = [start for start, _volume_offset, _length in self._mft_extents]
 
     def _find_mft_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
-        """Return the validated data attribute of the master file table, given the attributes of its first record."""
+        """Return the size and disk ranges of the NTFS file table (MFT), or raise FormatError if they are implausible.
+
+        The table describes itself as a file in its first record; ``attributes`` are the parsed parts of that record.
+        """
         data = None
         for attribute in attributes:
             if attribute.kind == DATA and not attribute.name:
@@ -141,10 +150,12 @@ class Volume:
         return data
 
     def count_stored_bytes(self, attribute: Attribute) -> int:
-        """Return how many bytes of the image an attribute's data runs cover. Holes and truncated parts do not count.
+        """Return how many bytes of the disk image an NTFS attribute, such as a file's content, occupies.
+
+        Sparse ranges, and ranges beyond the end of a truncated image, do not count.
 
         Raises:
-            FormatError: The total exceeds the size of the image, so the runs overlap.
+            FormatError: The total exceeds the size of the image, so the attribute's disk ranges overlap.
         """
         total = 0
         for run in attribute.runs:
@@ -158,7 +169,7 @@ class Volume:
     # --- Content ---------------------------------------------------------------------------------------------------
 
     def read_attribute(self, attribute: Attribute, max_size: int) -> bytes:
-        """Return the whole content of a small NTFS attribute.
+        """Return all bytes of a small NTFS attribute (one part of a file), such as the file's encryption metadata.
 
         Raises:
             FormatError: The attribute is larger than ``max_size`` bytes, or a part of it is missing.
@@ -170,9 +181,9 @@ class Volume:
         return b"".join(self.stream_attribute(attribute))
 
     def stream_attribute(self, attribute: Attribute) -> Iterator[bytes]:
-        """Yield the raw content of a non-resident NTFS attribute in chunks, with zeros for holes.
+        """Read an NTFS attribute, such as a file's content, from its disk ranges, and yield it in chunks.
 
-        Bytes beyond the initialized size are returned as they are stored.
+        Sparse ranges give zeros. Space that is allocated but was never written is returned as it is on disk.
 
         Raises:
             FormatError: A part of the content is not in the image.
@@ -186,12 +197,13 @@ class Volume:
                     yield self.read_at(volume_offset + start, size)
 
     def walk_extents(self, attribute: Attribute) -> Iterator[tuple[int | None, int]]:
-        """Yield the volume offset (None for a hole) and the byte length of each data run, up to the attribute's size.
+        """Yield the volume offset and byte length of each disk range of an NTFS attribute, such as a file's content.
 
-        A resident attribute has no extents.
+        The offset is None for a sparse range, and the ranges end at the attribute's size. A small attribute that is
+        stored in the volume's file table itself has no ranges.
 
         Raises:
-            FormatError: The data runs are shorter than the attribute.
+            FormatError: The ranges are shorter than the attribute.
         """
         remaining = attribute.size if attribute.value is None else 0
         for run in attribute.runs:
@@ -224,14 +236,17 @@ class Volume:
     # --- Records ---------------------------------------------------------------------------------------------------
 
     def _read_record(self, number: int) -> bytes:
-        """Read one record of the master file table, and apply its update sequence fixups."""
+        """Return the record with this number in the NTFS file table, which has the metadata of a file.
+
+        The check values by which NTFS detects torn writes are verified, and replaced by the original bytes.
+        """
         content = self._read_mft_range(number * self._record_size, self._record_size)
         if len(content) != self._record_size:
             raise FormatError(f"record {number} of the volume is not in the image")
         return ntfs_record.apply_fixups(content)
 
     def _read_mft_range(self, mft_offset: int, size: int) -> bytes:
-        """Read ``size`` bytes at an offset of the master file table, or fewer if the image lacks some of them."""
+        """Read ``size`` bytes at an offset of the NTFS file table (MFT), or fewer if the disk image lacks some."""
         content = b""
         extents = itertools.islice(self._mft_extents, self._find_mft_extent(mft_offset), None)
         with contextlib.suppress(FormatError):
@@ -247,14 +262,16 @@ class Volume:
         return content
 
     def _find_mft_extent(self, mft_offset: int) -> int:
-        """Return the index of the extent of the master file table that contains an offset of the table."""
+        """Return the index of the disk range that holds this byte offset of the fragmented NTFS file table (MFT)."""
         return max(0, bisect.bisect_right(self._mft_extent_starts, mft_offset) - 1)
 
     def read_entry(self, number: int) -> Entry:
-        """Read the file or directory with this MFT record number, including the attributes in its extension records.
+        """Return the names and other metadata of the file or directory with this number in the NTFS file table.
+
+        Metadata that overflows into further records of the table is included.
 
         Raises:
-            FormatError: The record is unused, is not a base record, or is damaged.
+            FormatError: The record is unused or damaged, or only continues another record.
         """
         base_record = self._read_record(number)
         in_use, is_directory, base_number = ntfs_record.read_header(base_record)
@@ -280,7 +297,10 @@ class Volume:
         return Entry(number, is_directory, ntfs_record.assemble_attributes(fragments), tuple(names))
 
     def _find_extension_records(self, fragments: list[ntfs_record.AttributeFragment], base_number: int) -> list[int]:
-        """Return the numbers of a file's extension records, from the attribute list in its base record, if any."""
+        """Return the numbers of the further records of the NTFS file table that a file's metadata overflows into.
+
+        ``fragments`` are the parsed parts of the file's main record, whose number is ``base_number``.
+        """
         list_fragments = [fragment for fragment in fragments if fragment.kind == ATTRIBUTE_LIST]
         if not list_fragments:
             return []
@@ -294,10 +314,10 @@ class Volume:
         )
 
     def find_encrypted(self, pattern: bytes) -> Iterator[int]:
-        """Yield the record number of each file that may be encrypted, once, in the order of the master file table.
+        """Search the NTFS file table for files that may be EFS-encrypted, and yield each one's number once, in order.
 
-        Such a file has the flag "encrypted", or one of its records contains ``pattern``, the start of the name of
-        the ``$EFS`` attribute. On disk, the last two bytes of each 512-byte block are replaced, so the pattern is not
+        Such a file is flagged as encrypted, or its metadata contains ``pattern``, the start of the name under which EFS
+        stores its keys. NTFS puts a check value into the last two bytes of each 512-byte block, so the pattern is not
         found where it overlaps them. Unreadable parts of the table are skipped, and the rest is still searched.
         """
         yielded: set[int] = set()
@@ -317,7 +337,7 @@ class Volume:
                     yield number
 
     def _walk_mft_chunks(self) -> Iterator[int]:
-        """Yield the offset of each 1 MiB chunk of the master file table that the disk image has at least a part of.
+        """Yield the offset of each 1 MiB chunk of the NTFS file table (MFT) that is at least partly in the disk image.
 
         The offsets are relative to the table, and in ascending order.
         """
@@ -342,7 +362,10 @@ class Volume:
         return [(*self._find_directory_path(parent), name) for parent, name in entry.names]
 
     def _find_directory_path(self, number: int) -> tuple[str, ...]:
-        """Return the path components of the directory with this record number; ``?`` replaces unknown ancestors."""
+        """Return the path, as a tuple of names, of the directory with this number in the NTFS file table.
+
+        If an ancestor cannot be determined, the path starts with ``?``.
+        """
         names: list[str] = []
         while number != _ROOT_RECORD:
             parent_and_name = self._find_parent_and_name(number)
@@ -353,7 +376,10 @@ class Volume:
         return tuple(reversed(names))
 
     def _find_parent_and_name(self, number: int) -> tuple[int, str] | None:
-        """Return a directory's parent record number and name, cached, or None if the record is not a directory."""
+        """Return the parent's number and the name of the directory with this number in the NTFS file table.
+
+        Return None if that entry is unreadable or not a directory. The result is cached.
+        """
         if number not in self._directories:
             parent_and_name = None
             try:
@@ -367,21 +393,27 @@ class Volume:
 
 
 def _decode_cluster_size(encoded: int, sector_size: int) -> int:
-    """Return the cluster size in bytes. The boot sector stores a number of sectors, or its negated binary logarithm."""
+    """Return the size in bytes of an NTFS volume's allocation unit, from the byte that encodes it in the boot sector.
+
+    A value up to 128 is a number of sectors. A higher one means ``2 ** (256 - encoded)`` sectors.
+    """
     if encoded <= 0x80:
         return sector_size * encoded
     return sector_size * (1 << min(256 - encoded, 16))
 
 
 def _decode_record_size(encoded: int, cluster_size: int) -> int:
-    """Return the MFT record size in bytes. The boot sector stores a number of clusters, or the size's negated log2."""
+    """Return the size in bytes of a record of the NTFS file table, from the byte that encodes it in the boot sector.
+
+    A positive value counts allocation units of ``cluster_size`` bytes. Any other means ``2 ** -encoded`` bytes.
+    """
     if encoded > 0:
         return encoded * cluster_size
     return 1 << min(-encoded, 16)
 
 
 def _find_records_with(chunk: bytes, pattern: bytes, record_size: int) -> Iterator[int]:
-    """Yield the index of each complete record in a chunk of the master file table that contains a byte pattern."""
+    """Yield the index of each complete fixed-size record in ``chunk`` that contains the bytes ``pattern``."""
     offset = chunk.find(pattern)
     while 0 <= offset < len(chunk) // record_size * record_size:
         index = offset // record_size

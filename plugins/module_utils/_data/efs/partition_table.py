@@ -110,7 +110,7 @@ def find_partitions(read: DiskReader, disk_size: int) -> list[Partition]:
 
 
 def _has_mbr(first_bytes: bytes) -> bool:
-    """Return whether a disk starts with an MBR that has valid boot flags and at least one partition."""
+    """Return whether a disk starts with a plausible MBR partition table that lists at least one partition."""
     if first_bytes[_BOOT_SIGNATURE_OFFSET : _BOOT_SIGNATURE_OFFSET + 2] != _BOOT_SIGNATURE:
         return False
     entries = _list_mbr_entries(first_bytes)
@@ -131,7 +131,11 @@ def _list_mbr_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
 
 
 def _count_boot_signatures(read: DiskReader, mbr: bytes, sector_size: int) -> int:
-    """Count the MBR's partitions that start with a boot sector or a partition table, assuming this sector size."""
+    """Count the partitions of an MBR partition table whose first sector has the boot signature 55 AA.
+
+    Their offsets are computed with ``sector_size``, so the count shows whether that guess is right.
+    ``read(offset, size)`` reads from the disk.
+    """
     count = 0
     for mbr_type, first_sector, sector_count in _list_mbr_entries(mbr):
         if (
@@ -160,9 +164,10 @@ def _list_mbr_partitions(read: DiskReader, sector_size: int) -> Iterator[Partiti
 def _list_logical_partitions(
     read: DiskReader, sector_size: int, extended_start: int, first_number: int
 ) -> Iterator[Partition]:
-    """Yield the logical partitions of the extended partition that starts at the sector ``extended_start``.
+    """Yield the partitions that are nested in an extended partition of an MBR disk, numbered from ``first_number``.
 
-    They form a chain of tables, each of which describes one partition and points to the next table.
+    They form a chain of tables from the sector ``extended_start``, each of which describes one partition and points to
+    the next table. ``read(offset, size)`` reads from the disk.
     """
     table_sector = extended_start
     for number in range(first_number, first_number + _MAX_PARTITIONS):
@@ -188,7 +193,10 @@ def _list_logical_partitions(
 
 
 def _find_gpt(read: DiskReader, disk_size: int) -> tuple[int, bytes, int]:
-    """Return the sector size, partition entries and entry size of a valid GPT: the primary one, or else its backup."""
+    """Read a disk's GUID partition table (GPT), and return the sector size, the raw entries and the size of each.
+
+    If the table is damaged, its backup at the end of the disk is used. ``read(offset, size)`` reads from the disk.
+    """
     for sector_size in _SECTOR_SIZES:
         for header_offset in (sector_size, disk_size - sector_size):
             if header_offset <= 0:
@@ -216,7 +224,7 @@ def _is_valid_gpt_header(header: bytes) -> bool:
 
 
 def _list_gpt_partitions(sector_size: int, entries: bytes, entry_size: int) -> Iterator[Partition]:
-    """Yield a partition for each used entry of a GPT."""
+    """Yield the number, byte offset and size of each partition in the raw entries of a GUID partition table (GPT)."""
     for number, offset in enumerate(range(0, len(entries), entry_size), 1):
         type_guid, first_sector, last_sector = struct.unpack_from("<16s16x2Q", entries, offset)
         if any(type_guid) and first_sector <= last_sector:

@@ -34,7 +34,7 @@ def is_image(path: str) -> bool:
 
 
 def read_state(path: str) -> streamed_output.FileState:
-    """Return the size, modification time and inode of an image file, which reveal a change; nothing for a device.
+    """Return the size, modification time and inode of a disk image file, to detect changes; {} for a block device.
 
     Raises:
         FileError: The image cannot be opened.

@@ -44,7 +44,10 @@ _FORMATS_BY_MAGIC = {
 
 
 def _compile_magic_pattern() -> re.Pattern[bytes]:
-    """Return a regular expression that matches the magic bytes of any container format, raw or in base64."""
+    """Return a regular expression for the magic bytes, raw or in base64, of the file formats that may enclose emails.
+
+    Examples are ZIP, gzip and Outlook's files.
+    """
     alternatives = []
     for magic in _FORMATS_BY_MAGIC:
         complete_digits = len(magic) * 8 // 6  # the next base64 digit depends on the bytes that follow
@@ -85,9 +88,10 @@ _MSGCONVERT_TIMEOUT = 120
 
 
 def may_start_at(data: bytes, offset: int, is_base64: bool) -> bool:
-    """Return whether a file format such as TNEF, ZIP or OpenPGP may start at an offset, raw or in base64.
+    """Return whether a file that may enclose encrypted mail, such as ZIP, may start at an offset of ``data``.
 
-    This is a cheap filter that allows false positives; ``detect_format`` makes the exact check.
+    ``is_base64`` says whether the data may be base64-encoded. This is a cheap filter that allows false positives;
+    ``detect_format`` makes the exact check.
     """
     if _ANY_MAGIC.match(data, offset):
         return True
@@ -100,7 +104,10 @@ def may_start_at(data: bytes, offset: int, is_base64: bool) -> bool:
 
 
 def detect_format(content: bytes) -> str:
-    """Return the container format that a file's first bytes indicate, such as ``tnef`` or ``zip``, or "" for none."""
+    """Identify by its first bytes a file that may enclose emails, and return its format, such as ``zip`` or ``pst``.
+
+    Return "" for any other file.
+    """
     for magic, container_format in _FORMATS_BY_MAGIC.items():
         if content.startswith(magic):
             if container_format == ARCHIVE and not archive_detection.is_archive(content):
@@ -114,9 +121,10 @@ def detect_format(content: bytes) -> str:
 
 
 def reject_unsupported(container_format: str, content: bytes = b"") -> None:
-    """Raise DataUnsupported, with advice, for a container format that is not unpacked, such as OpenPGP.
+    """Raise DataUnsupported, with advice, if a file or attachment has a format that cannot be decrypted here.
 
-    A .pst or .zip file passes if its content is given and contains nothing encrypted.
+    ``container_format`` is the detected format, such as ``pgp``. An Outlook .pst file or a ZIP archive raises nothing
+    if its ``content`` is given and contains nothing encrypted.
     """
     if container_format not in _UNSUPPORTED_FORMATS:
         return
@@ -199,7 +207,10 @@ def _extract_from_tnef(content: bytes) -> bytes:
 
 
 def _walk_tnef(content: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield the ID and the value of each attribute of a winmail.dat ([MS-OXTNEF] section 2.1.3)."""
+    """Yield the numeric type and the value of each field of a winmail.dat, in which Outlook wraps mail attachments.
+
+    The format, TNEF, is specified in [MS-OXTNEF] section 2.1.3.
+    """
     offset = 6  # after the signature and the legacy key
     while offset + 9 <= len(content):
         # An attribute has a level (1 byte), an ID (4), a size (4), the value, and a checksum (2).

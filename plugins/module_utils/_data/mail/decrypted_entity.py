@@ -44,7 +44,7 @@ def parse_plaintext(content: bytes, content_type: bytes) -> tuple[bytes, mime.En
 
 
 def wrap_message(message: bytes, smime_type: bytes) -> bytes:
-    """Wrap a CMS message in a base64-encoded ``application/pkcs7-mime`` entity."""
+    """Return a base64-encoded S/MIME part for a CMS message. ``smime_type`` is its kind, such as ``signed-data``."""
     type_field = b'Content-Type: application/pkcs7-mime; smime-type=%s; name="smime.p7m"\r\n' % smime_type
     body = base64.encodebytes(message).replace(b"\n", b"\r\n")
     return type_field + b"Content-Transfer-Encoding: base64\r\n\r\n" + body

@@ -47,8 +47,9 @@ _CONTENT_INFO_START = re.compile(
 def classify(data: bytes, end: int, entity: mime.Entity) -> str:
     """Return the kind of possibly encrypted content in a MIME part that is not multipart, or "" if there is none.
 
-    ``MESSAGE`` is a CMS message, ``MAIL`` an attached email, and ``CONTAINER`` a file that may contain either.
-    ``LATE_HEADER`` is an email whose real header follows a blank line.
+    The kinds are ``MESSAGE`` (CMS data), ``MAIL`` (an attached email), ``CONTAINER`` (a file, such as ZIP, that may
+    contain either) and ``LATE_HEADER`` (an email whose real header is in the body, because a program has put a header
+    of its own before it).
 
     Args:
         data: The bytes from which the entity was parsed.
@@ -95,7 +96,10 @@ def classify(data: bytes, end: int, entity: mime.Entity) -> str:
 
 
 def _is_container(data: bytes, start: int, end: int, entity: mime.Entity) -> bool:
-    """Return whether the MIME body between two offsets starts like a container format, such as TNEF or ZIP."""
+    """Return whether the MIME body between two offsets starts like a file that may enclose emails, such as ZIP.
+
+    ``entity`` is the part's parsed header, which gives the body's transfer encoding.
+    """
     sample = data[start : min(end, start + _SAMPLE_SIZE)]
     decoded = mime.decode_leniently(sample, mime.get_transfer_encoding(entity))
     return bool(containers.detect_format(decoded))

@@ -64,7 +64,9 @@ def unwrap_emlx(data: bytes) -> bytes:
 
 
 def _unpack_and_decrypt(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> MailResult:
-    """Unpack an email from its file format (compressed, UTF-16, TNEF, .msg or .emlx), and decrypt it.
+    """Extract the email from a file's content, and decrypt it.
+
+    The file may be plain, compressed or in UTF-16, or come from Outlook (winmail.dat, .msg) or Apple Mail (.emlx).
 
     Args:
         is_compressed: Whether the data came from a compressed file. Only one layer of compression is removed.
@@ -98,7 +100,10 @@ def _unpack_and_decrypt(data: bytes, keys: Sequence[Decryptor], is_compressed: b
 
 
 def _recover_emlx(data: bytes, size_line: re.Match[bytes], keys: Sequence[Decryptor]) -> MailResult:
-    """Decrypt the email in an .emlx file of Apple Mail, and rebuild the file with the new size and the old metadata."""
+    """Decrypt the email in an .emlx file of Apple Mail, and rebuild the file with the new size and the old metadata.
+
+    Such a file has a line with the email's size, which ``size_line`` has matched, then the email, then metadata.
+    """
     end = size_line.end() + int(size_line[1])
     if end > len(data):
         raise DataDamaged("the .emlx file is shorter than its first line says")

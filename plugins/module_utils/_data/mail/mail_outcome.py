@@ -13,7 +13,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 
 
 def describe_oversized(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> ItemOutcome:
-    """Return the report entry for an email that is too large to parse and is copied; a failure if it is encrypted."""
+    """Return the report entry for an email that exceeds ``max_size`` bytes and is therefore copied undecrypted.
+
+    It reports a failure if the email is encrypted. ``offset`` is its position in an mbox file, or -1 if it is in none.
+    """
     if not is_encrypted:
         return ItemOutcome(name, KEPT, offset=offset)
     detail = f"the message is larger than {max_size >> 20} MiB and has encrypted content"
@@ -48,7 +51,10 @@ class MailResult:
         return self.errors[0]
 
     def to_report_item(self, name: str, offset: int = -1) -> ItemOutcome:
-        """Return the report entry for this email, given its name in the source and its byte offset in a mailbox."""
+        """Return the report entry that says whether this email was decrypted, with which keys, or why not.
+
+        ``name`` is its file's path or its number in a mailbox. ``offset`` is its position in an mbox file, or else -1.
+        """
         reason = ""
         detail = ""
         if self.error:

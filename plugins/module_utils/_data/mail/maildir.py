@@ -114,7 +114,7 @@ def _create_folders(dest: str, folders: Sequence[str]) -> None:
 
 
 def _copy_metadata_files(src: str, dest: str, folder: str, check_mode: bool) -> bool:
-    """Copy a Maildir folder's ``maildirfolder``, ``subscriptions`` and ``dovecot-keywords`` if ``dest`` lacks them.
+    """Copy the mail server's files that describe a Maildir folder, such as ``subscriptions``, if ``dest`` lacks them.
 
     Return whether any file was copied, or would be in check mode.
     """
@@ -180,7 +180,10 @@ def _recover_batch(job: _Job, batch: list[MailFile]) -> list[_Outcome]:
 
 
 def _write_new_mails(job: _Job, outputs: list[_PendingOutput]) -> list[_Outcome]:
-    """Create these emails in the destination Maildir. If the write fails, all of them are reported as failed."""
+    """Create these emails in the destination Maildir; if the write fails, all of them are reported as failed.
+
+    Return for each its report entry, whether it was written (or would be in check mode), and its input size.
+    """
     if not job.check_mode:
         try:
             files = [safe_files.NewFile(os.path.join(job.dest, output.mail.path), output.content) for output in outputs]
@@ -244,7 +247,10 @@ def _copy_mtime(job: _Job, mail: MailFile, relative_path: str) -> None:
 
 
 def _copy_oversized_mail(job: _Job, mail: MailFile) -> _Outcome:
-    """Copy an email that is too large to decrypt, unless the destination Maildir already has it."""
+    """Copy an email that is too large to decrypt, unless the destination Maildir already has it.
+
+    Return its report entry, whether it was written (or would be in check mode), and its size.
+    """
     existing_paths = job.existing_mails.find_paths(mail.name_without_flags, mail.path)
     path = os.path.join(job.dest, mail.path)
     source_digest = streamed_output.HashingOutput()

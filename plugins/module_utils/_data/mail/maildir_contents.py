@@ -55,7 +55,10 @@ class MailFile:
 
     @property
     def name_without_flags(self) -> str:
-        """The folder and the file name without Maildir flags, which stay the same when the email is marked."""
+        """The email's folder and file name, without the suffix in which Maildir stores flags such as "seen".
+
+        Unlike the path, it stays the same when a mail client changes these flags.
+        """
         return os.path.join(self.folder, self.name.partition(":2,")[0])
 
 

@@ -19,7 +19,7 @@ class ExistingMails:
     """An index of the emails that earlier runs wrote, which all processes of a run share."""
 
     def __init__(self, src: str, existing: Iterable[tuple[str, str]] = (), source_names: Iterable[str] = ()) -> None:
-        """Index the emails in the destination Maildir by their names without flags.
+        """Index the emails in the destination Maildir by file name, ignoring the suffix with flags such as "seen".
 
         Args:
             src: The source Maildir.

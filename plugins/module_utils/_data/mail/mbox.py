@@ -120,7 +120,10 @@ def is_mbox(first_bytes: bytes) -> bool:
 
 
 def quote_from_lines(content: bytes) -> bytes:
-    """Prefix each ``From `` line with ``>``, as in mboxrd, so that it is not mistaken for the start of an email."""
+    """Prefix ``>`` to each line that starts with ``From ``, which in an mbox file would begin a new email.
+
+    Lines that already have ``>`` before ``From `` get another one, so that the escaping can be undone.
+    """
     if b"From " not in content:
         return content
     return _LINE_TO_QUOTE.sub(rb">\1", content)

@@ -65,7 +65,10 @@ def _measure_ber_element(data: Buffer) -> int:
 
 
 def _extract_extra_text(body: bytes, message_size: int) -> bytes:
-    """Return the text of a MIME body that is not part of the base64 of its first ``message_size`` decoded bytes."""
+    """Return the text, such as a mailing list's footer, that accompanies a base64-encoded CMS message in a MIME body.
+
+    ``message_size`` is the decoded size of the message in bytes, which shows where its base64 ends.
+    """
     digits_left = -(-message_size * 8 // 6)  # rounded up
     padding_size = -digits_left % 4
     character_count = len(body) - body.count(b"\n") - body.count(b"\r")

@@ -116,7 +116,8 @@ def read_file_names(entity: Entity) -> Iterator[bytes]:
 def find_late_header(entity: Entity, data: bytes, end: int) -> int:
     """Return the offset of an email's real header if a program has put a header of its own before it, or else -1.
 
-    Getmail does that if an email starts with a byte-order mark. Only the real header has a Content-Type field.
+    ``entity`` is the first header, parsed from ``data``, in which the email ends at ``end``. Only the real header has a
+    Content-Type field. The mail fetcher getmail adds such a header if an email starts with a byte-order mark.
     """
     if any(field.name == b"content-type" for field in entity.fields):
         return -1
@@ -134,7 +135,10 @@ def find_late_header(entity: Entity, data: bytes, end: int) -> int:
 
 
 def read_message_id(data: bytes, entity: Entity) -> str:
-    """Return an email's Message-ID up to the first space, or "". Reports contain nothing else from an email."""
+    """Return an email's Message-ID up to the first space, or "" if it has none.
+
+    ``data`` is the email, and ``entity`` its parsed header. For privacy, reports quote nothing else from an email.
+    """
     value = entity.get_field_value(b"message-id")
     if not value:
         real_header_offset = find_late_header(entity, data, len(data))

@@ -44,12 +44,12 @@ def parse_field(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
 
 @functools.lru_cache(maxsize=256)  # a mail program writes the same few values into all its emails
 def _parse_field_cached(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
-    """Return the main value and the parameters of a short header field, and cache the result."""
+    """Parse a short MIME header value such as ``text/plain; charset=x`` into its type and parameters, with caching."""
     return _parse_field_uncached(value)
 
 
 def _parse_field_uncached(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
-    """Return the main value and the parameters of a header field, without using the cache."""
+    """Parse a MIME header value such as ``text/plain; charset=x`` into its type and parameters, without caching."""
     main_value, semicolon, rest = value.partition(b";")
     parameters = _read_parameters(semicolon + rest)
     if b"(" in value or b"*" in value:
@@ -58,7 +58,11 @@ def _parse_field_uncached(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
 
 
 def list_possible_values(parameters: Mapping[bytes, bytes], name: bytes) -> list[bytes]:
-    """Return the possible values of a MIME parameter: none, one, or two if it is ambiguous, the more likely first."""
+    """Return the values that the MIME header parameter ``name`` may have, given the header's parsed parameters.
+
+    The list is empty if the parameter is absent. It has two values, the more likely first, if mail programs may read it
+    in two ways, such as with or without text in parentheses as a comment.
+    """
     return [parameters[key] for key in (name, _LITERAL_PREFIX + name) if key in parameters]
 
 
@@ -118,10 +122,11 @@ def _read_parameters(text: bytes) -> dict[bytes, bytes]:
 
 
 def _parse_extended_syntax(value: bytes, literal_parameters: dict[bytes, bytes]) -> tuple[bytes, dict[bytes, bytes]]:
-    """Return the main value and the parameters of a header field that may have comments or RFC 2231 parameters.
+    """Parse a MIME header value with comments or split or encoded parameters (RFC 2231) into its type and parameters.
 
     Args:
-        literal_parameters: The parameters as they read without that syntax. Those that differ are kept as well.
+        literal_parameters: The same parameters, parsed without regard to that syntax. Some mail programs read them so.
+            A value that differs is therefore returned too, under its name prefixed with ``(``.
     """
     main_value, semicolon, rest = remove_comments(value).partition(b";")
     parameters = _join_sections(_read_parameters(semicolon + rest))
@@ -134,7 +139,10 @@ def _parse_extended_syntax(value: bytes, literal_parameters: dict[bytes, bytes])
 
 
 def _join_sections(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
-    """Decode RFC 2231 parameters and join their sections. They override ordinary parameters of the same name."""
+    """Return MIME header parameters with the split ones (``name*0``, ``name*1``; RFC 2231) decoded and joined.
+
+    They override ordinary parameters of the same name.
+    """
     result: dict[bytes, bytes] = {}
     sections_by_name: dict[bytes, dict[int, bytes]] = {}
     for name, value in parameters.items():
@@ -156,9 +164,10 @@ def _join_sections(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
 
 
 def _decode_percent(value: bytes, is_first_section: bool) -> bytes:
-    """Decode one percent-encoded section of an RFC 2231 parameter, ignoring its character set.
+    """Decode one piece of a percent-encoded MIME header parameter (RFC 2231), ignoring its character set.
 
-    Zero bytes are removed, which is enough to recognize an ASCII file name in UTF-16 or UTF-32.
+    The first piece starts with ``charset'language'``, which is dropped. Zero bytes are removed, which is enough to
+    recognize an ASCII file name in UTF-16 or UTF-32.
     """
     if is_first_section:
         value = value.split(b"'", 2)[-1]  # after the character set and the language

@@ -135,9 +135,10 @@ def _has_bare_cr(data: bytes) -> bool:
 
 
 def _decrypt_once(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None) -> MailResult:
-    """Decrypt the S/MIME parts of an email in one pass, and collect the errors, key IDs and signers.
+    """Decrypt the S/MIME parts of an email, without retrying with other line endings, and return the result.
 
-    ``quote`` is applied to all decrypted content, such as to escape ``From `` lines in an mbox.
+    It has the decrypted email, the errors, the IDs of the keys used, and the signers of any removed signatures.
+    ``quote``, unless it is None, is applied to all decrypted content, such as to escape ``From `` lines in an mbox.
     """
     decryption = _MailDecryption(keys, len(data))
     result = MailResult()
@@ -238,7 +239,10 @@ class _MailDecryption:
         return part.header + result
 
     def _decrypt_late_header(self, part: _Part) -> bytes | None:
-        """Decrypt an email whose real header follows one that a program has prepended, and merge the two headers."""
+        """Decrypt an email that has two headers, because a program has put its own before the real one.
+
+        Return the email with the headers merged, or None if nothing was decrypted.
+        """
         start = mime.find_late_header(part.entity, part.data, part.end)
         result = self.decrypt(part.parse_child(start, part.end))
         if result is None:
@@ -246,7 +250,10 @@ class _MailDecryption:
         return decrypted_entity.merge_with_outer_header(part.entity, result)
 
     def _decrypt_multipart(self, part: _Part) -> bytes | None:
-        """Return a multipart entity with its parts decrypted, or None if none was. An outer signature is dropped."""
+        """Return a multipart MIME entity with its parts decrypted, or None if nothing was decrypted.
+
+        If it is ``multipart/signed``, the signature is dropped, because it covers the ciphertext.
+        """
         if part.entity.media_type == b"multipart/encrypted":
             containers.reject_unsupported(containers.OPENPGP)  # only OpenPGP uses this media type
         boundary = mime.find_boundary(part.data, part.end, part.entity)
@@ -306,9 +313,11 @@ class _MailDecryption:
         return decrypted_entity.merge_with_outer_header(part.entity, part.apply_quoting(result), extra_parts)
 
     def _decrypt_encapsulated(self, message: Buffer, message_type: bytes, part: _Part) -> bytes | None:
-        """Return the decrypted content of a SignedData or CompressedData message, or None to keep the message.
+        """Decrypt what is inside a CMS SignedData or CompressedData message, and return it without that wrapper.
 
-        If opaque signatures are to be removed, signed content is returned even if it has nothing left to decrypt.
+        ``message_type`` is the message's DER-encoded OID, and ``part`` the MIME part that holds it. Return None if
+        nothing inside was decrypted, unless the user wants the signatures within decrypted mail removed: then return
+        the signed content.
         """
         content = opaque_content.extract_content(message, message_type)
         if content is None:
@@ -338,9 +347,10 @@ class _MailDecryption:
         )
 
     def _decrypt_extracted_content(self, content: bytes, part: _Part) -> bytes | None:
-        """Decrypt the CMS message or MIME entity that was extracted from a signed, compressed or container part.
+        """Decrypt a CMS message or MIME entity that was unpacked from ``part``, and return it as a MIME entity.
 
-        Return None if the content is neither of these, or if nothing in it was decrypted.
+        ``part`` is signed or compressed, or is an Outlook attachment. Return None if ``content`` is neither CMS nor
+        MIME, or if nothing in it was decrypted.
         """
         self._count_decrypted_bytes(content)
         if encrypted_parts.is_cms_message(content):
@@ -408,7 +418,10 @@ def _replace_body(part: _Part, body: bytes) -> bytes:
 
 
 def _find_unsigned_parts(part: _Part, boundary: bytes, signed_part_start: int) -> list[bytes]:
-    """Return the parts of a ``multipart/signed`` entity other than the signed one and signatures, and its epilogue."""
+    """Return what a ``multipart/signed`` entity contains besides its signed part and its signatures, as MIME parts.
+
+    That includes any text after the last boundary. ``signed_part_start`` is the offset of the signed part.
+    """
     extra_parts = []
     for start, end in mime.find_parts(part.data, part.entity.body_offset, part.end, boundary):
         if start != signed_part_start and not encrypted_parts.is_detached_signature(

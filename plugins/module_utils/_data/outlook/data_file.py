@@ -67,10 +67,10 @@ _CHUNK_SIZE = 4 << 20
 
 
 def count_encrypted(descriptor: int, size: int) -> int:
-    """Count the encrypted messages in an open Outlook data file of this size.
+    """Count the encrypted messages in an open Outlook mailbox file (.pst or .ost) of ``size`` bytes.
 
     Raises:
-        DataDamaged: The file is truncated, or its block tree is damaged.
+        DataDamaged: The file is truncated, or its internal index is damaged.
         DataUnsupported: The file has an unsupported version or encoding.
     """
     header = os.pread(descriptor, _HEADER_SIZE, 0)
@@ -123,7 +123,11 @@ def _read_chunks(
 
 
 def _decode_blocks(blocks: list[bytes], encoding: int) -> bytes:
-    """Join data blocks, undo Outlook's byte permutation if the file uses it, and remove all zero bytes."""
+    """Join blocks of data from an Outlook .pst file, undo their obfuscation, and remove all zero bytes.
+
+    ``encoding`` is the file header's code for whether Outlook has substituted each byte by a fixed table. Without zero
+    bytes, UTF-16 text can be searched like ASCII.
+    """
     content = b"".join(blocks)
     if encoding == _PERMUTATIVE_ENCODING:
         content = content.translate(DECODING_TABLE)
@@ -131,9 +135,10 @@ def _decode_blocks(blocks: list[bytes], encoding: int) -> bytes:
 
 
 def _find_blocks(descriptor: int, size: int, layout: _Layout) -> Iterator[tuple[int, int, int]]:
-    """Yield the offset, stored size and uncompressed size of each data block of an Outlook data file.
+    """Yield the offset, stored size and uncompressed size of each block of data that an Outlook .pst file indexes.
 
-    The blocks are in the order of their IDs, which is the order in which they were written.
+    ``layout`` has the field offsets for the file's format version. The blocks are in the order of their IDs, which is
+    the order in which they were written.
     """
     pointer_format = "<Q" if layout.leaf_format[1] == "Q" else "<I"
     (root_offset,) = struct.unpack(pointer_format, _read_root_pointer(descriptor, layout))
@@ -163,6 +168,9 @@ def _find_blocks(descriptor: int, size: int, layout: _Layout) -> Iterator[tuple[
 
 
 def _read_root_pointer(descriptor: int, layout: _Layout) -> bytes:
-    """Read the encoded offset of the block tree's root page from the header of an Outlook data file."""
+    """Read from an Outlook .pst file's header the offset of the index of its data, as 4 or 8 little-endian bytes.
+
+    ``layout`` has the field offsets for the file's format version.
+    """
     pointer_size = 8 if layout.leaf_format[1] == "Q" else 4
     return os.pread(descriptor, pointer_size, layout.root_pointer_offset)

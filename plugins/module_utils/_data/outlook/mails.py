@@ -108,7 +108,10 @@ def _run_readpst(program: str, descriptor: int, size: int, directory: str) -> No
 
 
 def _normalize_and_count(directory: str) -> int:
-    """Make the MIME boundaries of the extracted mails reproducible, and return their number of encrypted messages."""
+    """Rewrite the email files below ``directory`` with reproducible MIME boundaries instead of random ones.
+
+    Return the number of encrypted messages that the files contain.
+    """
     total = 0
     for parent, _subdirectories, names in os.walk(directory):
         for name in names:

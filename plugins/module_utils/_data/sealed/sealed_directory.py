@@ -249,7 +249,10 @@ def _find_problems(directory: str, summary: Summary) -> Iterator[str]:
 
 
 def _describe_difference(path: str, status: os.stat_result, expected_digest: str | None) -> str:
-    """Describe how a file differs from its signed digest or from mode 0400; return an empty string if it does not."""
+    """Return a message if a file lacks the expected SHA-256 digest or the mode 0400, and otherwise "".
+
+    ``expected_digest`` comes from the directory's signed checksum list. None means that the file was added later.
+    """
     if expected_digest is None:
         return "it was added after the directory was sealed"
     if not stat.S_ISREG(status.st_mode) or hash_file(path) != expected_digest:

@@ -217,7 +217,10 @@ class AcmeConnection:
         time.sleep(seconds)
 
     def send(self, method: str, url: Any, jws: str | None = None) -> AcmeResponse:
-        """Send one HTTPS request without retries. If the connection fails, the response has the status 0."""
+        """Send one HTTPS request without retries. If the connection fails, the response has the status 0.
+
+        ``jws`` is the signed ACME message to send as the body, or None for no body.
+        """
         if not _is_https_url(url):
             raise FormatError(f"{self.url} named no HTTPS URL where ACME requires one; tell the CA's operator")
         options: dict[str, Any] = {

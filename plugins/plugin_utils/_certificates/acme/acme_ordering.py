@@ -78,7 +78,11 @@ class _PendingAuthorization:
 
 
 def choose_challenge_type(settings: AcmeSettings) -> str:
-    """Return ``http-01`` if the ACME settings have a ``webroot``, or ``dns-01`` if they have ``dns_tasks``."""
+    """Return the ACME challenge type, ``http-01`` or ``dns-01``, that the user's settings select.
+
+    ``webroot`` (a web server's directory) selects the first, and ``dns_tasks`` (a task file that publishes DNS records)
+    the second. Raise OptionError unless exactly one of them is set.
+    """
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
         raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
     return "http-01" if settings["webroot"] else "dns-01"
@@ -109,7 +113,10 @@ def read_csr(text: str, challenge_type: str) -> Csr:
 
 
 def _convert_to_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
-    """Convert a subject alternative name to an ACME identifier, if the challenge type can validate it."""
+    """Convert a subject alternative name to an ACME identifier: its type (``dns`` or ``ip``) and its value.
+
+    Raise OptionError if the challenge type cannot validate the name.
+    """
     if isinstance(name, x509.IPAddress):
         if challenge_type != "http-01":
             raise OptionError(f"subject_alt_name: DNS-01 cannot validate {name.value}; use acme.webroot")
@@ -285,7 +292,9 @@ def finalize_order(account: Account, csr: Csr, order_url: str) -> str:
 
 
 def _replace_used_order(account: Account, csr: Csr, used_url: str) -> str:
-    """Replace an ACME order that was finalized for another key, and return the new order's URL.
+    """Create a new ACME order for the CSR and return its URL, as another key has used the order at ``used_url``.
+
+    Servers give the same pending order to all clients that request the same names.
 
     Raises:
         IssuerRefused: The server returns the same order, or one that needs new challenges.

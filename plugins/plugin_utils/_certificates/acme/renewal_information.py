@@ -125,7 +125,10 @@ def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now:
 
 
 def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> str:
-    """Return the warning for keys whose renewal information could not be read."""
+    """Return a warning that the ACME server's suggested renewal times for these keys' certificates are unknown.
+
+    ``rows`` has one entry for each key, and ``error`` says why the query failed.
+    """
     keys = ", ".join(row["key"] for row in rows)
     return f"{keys}: no renewal information, so only the expiry date counts: {error}"
 
