@@ -19,7 +19,10 @@ CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac":
 
 
 def list_version_warnings(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
-    """Return a warning for each untested version of Python or a loaded library; ``side`` names the machine."""
+    """Return a warning for each version of Python or a loaded library outside its (oldest, newest) in ``tested``.
+
+    ``side`` names the machine.
+    """
     warnings = []
     for name, bounds in tested.items():
         warning = _build_version_warning(side, name, _read_version(name), bounds)

@@ -38,6 +38,7 @@ def sort_newest_first(certificates: Iterable[bytes]) -> tuple[bytes, ...]:
     """Sort DER certificates by notBefore and then by digest, in descending order."""
 
     def sort_key(certificate: bytes) -> tuple[bytes, str]:
+        """Return a DER certificate's notBefore time and its digest, by which certificates are sorted."""
         return _read_not_before(certificate), canonical.hash_bytes(certificate)
 
     return tuple(sorted(certificates, key=sort_key, reverse=True))

@@ -170,8 +170,10 @@ def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:
 
 
 def _get_requests_directory(state_dir: str) -> str:
+    """Return the directory in which this host stores its pending key recovery requests."""
     return os.path.join(state_dir, "requests")
 
 
 def _get_request_path(state_dir: str, request_id: str) -> str:
+    """Return the path of the JSON file in which this host stores a pending key recovery request."""
     return os.path.join(_get_requests_directory(state_dir), request_id + ".json")

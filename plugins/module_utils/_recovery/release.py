@@ -74,8 +74,9 @@ def build_agent_keys(
 ) -> AgentKeys:
     """Bundle a recovery agent's private keys with their key IDs.
 
-    ``wrapping_key`` is needed only to recover keys from tokens. ``options`` are the other attributes of ``AgentKeys``:
-    ``allow_file`` and ``load_post_quantum_key``.
+    ``wrapping_key`` is needed only to recover keys from tokens. ``options`` may have ``allow_file`` (whether the agent
+    lets a key from a token be recovered to a file) and ``load_post_quantum_key`` (a function that returns the agent's
+    ML-KEM key).
     """
     agent_id = key_id_of_private_key(encryption_key)
     signer_id = key_id_of_private_key(signing_key)
@@ -307,9 +308,10 @@ def release_all(
 
 
 def _is_already_released(record: Record, released_records: list[Record]) -> bool:
-    """Return whether an archive record has the same key shares and usage as one in ``released_records``.
+    """Return whether an archive record has the same secret shares and key usage as a record that was already handled.
 
-    Its shares are then already encrypted for the recovery request, and can be skipped.
+    ``released_records`` are the records whose shares the recovery agent has already re-encrypted for the requester of a
+    key recovery. The same shares need not be encrypted again.
     """
     for earlier in released_records:
         if earlier.sealed_key == record.sealed_key and earlier.groups == record.groups:

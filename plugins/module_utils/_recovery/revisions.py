@@ -40,14 +40,14 @@ _MINIMUM_RSA_BITS = 2048
 
 
 def read(content: bytes, key_id: str, number: int | None = None) -> Record:
-    """Parse and validate one stored revision of a key's archive record.
+    """Parse and validate one version of the public metadata that is stored about an archived private key.
 
     Args:
-        number: The revision number in the object's path, if known.
+        number: The version number that the record must have, or None to accept any.
 
     Raises:
-        FormatError: The content is not a valid record, has another key ID or number, or names an agent whose vote could
-            never count.
+        FormatError: The content is not a valid record, has another key ID or number, or names a recovery agent whose
+            certificates are unusable, so that their approval could never count.
     """
     revision = record.parse(content)
     if revision.key_id != key_id or number not in (None, revision.number):
@@ -70,7 +70,10 @@ def check(revision: Record) -> None:
 
 @lru_cache(maxsize=1024)  # every record lists the same few agents
 def _read_agent_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
-    """Return the key ID of an agent's certificate; raise FormatError unless its key is strong RSA or in ``types``."""
+    """Check the key type of a recovery agent's DER certificate, and return the ID of its public key.
+
+    Raise FormatError unless the key is RSA with at least 2048 bits, or ``types`` has the name of its algorithm.
+    """
     public_key = identity.public_key_of_certificate(certificate)
     algorithm = identity.read_algorithm_name(public_key)
     if algorithm not in types and not algorithm.startswith("rsa"):
@@ -101,6 +104,7 @@ def can_reach_quorum(revision: Record) -> bool:
 
 
 def _has_loadable_certificates(agent: RecordedAgent) -> bool:
+    """Return whether the public keys of a recovery agent's signing and encryption certificates can both be loaded."""
     return _is_loadable(agent.signing_certificate) and _is_loadable(agent.encryption_certificate)
 
 

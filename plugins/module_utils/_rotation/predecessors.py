@@ -27,10 +27,10 @@ HOW_TO_REMOVE = (
 
 
 def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
-    """Describe for the controller each old key that is kept beside a key file after a rotation.
+    """Yield the path, ID, replacement time and archive state of each old key that rotations of a key file have kept.
 
-    If no rotation on this host has recorded replacing the key, its member ``replaced`` is None and a warning is added
-    to ``warnings``.
+    ``path`` is the current key file, and ``item`` has its options. If this host has no record of replacing an old key,
+    its ``replaced`` is None and a warning is added to ``warnings``.
     """
     replacement_times = replaced_keys.read(state_dir, path)
     for old_path, base_path in rotation_files.list_predecessor_candidates(item):
@@ -56,9 +56,12 @@ def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) ->
 
 
 def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
-    """Evaluate whether a replaced key may have encrypted data, which would be lost with the key.
+    """Check whether data may be encrypted to a key that a rotation replaced, so that deleting it would lose the data.
+
+    The result's ``reason`` says why that may be so, and is None if the key has only signed.
 
     Args:
+        facts: The public properties of the replaced key.
         key_location: The current path or URI of the replaced key.
         item: The options of the key that replaces it.
     """
@@ -78,9 +81,9 @@ def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir
 
 
 def read_sealed_key_digest(facts: KeyFacts | None, state_dir: str) -> str | None:
-    """Return the digest of a key's encrypted copy in the archive, as this host noted it in its archive receipt.
+    """Return the digest of a key's encrypted copy in the archive, from the file that this host wrote on archiving it.
 
-    Return None without a valid receipt.
+    ``facts`` has the key's ID. Return None if it is None, or if that file is missing or damaged.
 
     The digest distinguishes this host's archive record from records that others have written for the same key.
     """

@@ -54,11 +54,11 @@ def read(state_dir: str, path: str) -> dict[str, str]:
 
 
 def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
-    """Record durably that a rotation replaces this key now, and drop the entries of old keys that no longer exist.
+    """Record in a state file that a rotation replaces the key ``key_id`` now, and forget old keys that are gone.
 
     Args:
         path: The path of the key, or its URI on a token.
-        present: The key IDs of the predecessors that still exist, or their first 16 digits.
+        present: The IDs of the previously replaced keys that still exist, or their first 16 digits.
     """
     replacement_times = {}
     for old_id, since in read(state_dir, path).items():
@@ -74,4 +74,5 @@ def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> Non
 
 
 def _get_state_file_path(state_dir: str, path: str) -> str:
+    """Return the path of the JSON file that lists the keys that rotations have replaced at ``path``."""
     return os.path.join(state_dir, "replaced", rotation_files.build_state_file_name(path))

@@ -46,15 +46,15 @@ class SwitchItem(KeyItem, total=False):
 
 
 def get_successor_path(item: KeyItem) -> str:
-    """Return the path at which a rotation expects the new key's certificate."""
+    """Return the path at which a key rotation expects the new key's certificate; ``item`` has the key's options."""
     return rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
-    """Return why a rotation cannot activate the new key for lack of a valid certificate, or None.
+    """Return why the certificate of a key rotation's new key is unusable, or None if it is usable or not required.
 
-    Only in the step ``switch``, which activates the key, does ``item`` have the result of the controller's validation.
-    Before that, any certificate file counts.
+    ``item`` has the key's options. Just before the new key is activated, it also has the result of validating the
+    certificate on the Ansible controller. Without that result, only the file's existence is checked.
     """
     if not item["certificate"]:
         return None
@@ -121,9 +121,10 @@ def convert_successor(item: KeyItem, key_id: str) -> None:
 
 
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
-    """Return the validity period and issuer of the current key's certificate; unknown members are None.
+    """Return the validity period and issuer of the certificate that is installed for a key to be rotated.
 
-    For an ACME issuer, ``leaf`` is the certificate's DER in hexadecimal.
+    ``item`` has the key's options. If it uses ACME, the result's ``leaf`` is the certificate's DER in hexadecimal.
+    Unknown values are None, and all are if there is no certificate for the key ``key_id``.
     """
     current = _read_current(item)
     if current is None or not current.certificates or current.certificates[0].key_id != key_id:
@@ -141,7 +142,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
 
 
 def _read_current(item: KeyItem) -> CertificateFile | None:
-    """Return the certificate file that is in use, or None if there is none."""
+    """Read the certificate file that a key's options (``item``) name; return None if it is not set or is missing."""
     if not item["certificate"]:
         return None
     return certificate_files.read(item["certificate"], item["passphrase"])

@@ -80,7 +80,7 @@ def build_predecessor_name(path: str, key_id: str) -> str:
 
 
 def get_path(item: KeyPaths, option: FileOption) -> str:
-    """Return the path of a key, its certificate or its CSR from the key's options, where it must be set."""
+    """Return the path of a key, its certificate or its CSR from the key's options (``item``)."""
     paths: Mapping[str, Any] = item
     return paths[option]
 
@@ -124,7 +124,7 @@ def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
 
 
 def check_directories(items: Sequence[RotationPaths]) -> None:
-    """Raise OptionError unless each file has a unique name in its ``rotation_dir``, and can be moved there."""
+    """Raise OptionError if a key's ``rotation_dir`` (for its old and new files) is unusable, or names clash in it."""
     paths_by_base: dict[str, str] = {}
     for item in items:
         if not item["rotation_dir"]:
@@ -150,9 +150,9 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
 
 
 def list_predecessor_candidates(item: KeyPaths) -> list[tuple[str, str]]:
-    """Return the paths that are named like replaced keys, each with its path without the key ID suffix.
+    """Return the files that are named like a rotated key's old versions, as pairs of path and path without suffix.
 
-    predecessors.py checks which of these files really are replaced keys.
+    The suffix is a key ID prefix. The files' content is not checked.
     """
     base_paths = [os.path.normpath(item["key"])]
     rotation_path = build_base_path(item, "key")
@@ -218,7 +218,7 @@ def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
 
 
 def remove_pending_switch(state_dir: str, path: str) -> None:
-    """Remove the record of a new key's unfinished activation, after the services have been notified."""
+    """Remove the state file which records that a rotation is activating a new key at this path."""
     safe_files.remove(_get_state_file_path(state_dir, path))
 
 
@@ -323,4 +323,5 @@ def build_state_file_name(path: str) -> str:
 
 
 def _get_state_file_path(state_dir: str, path: str) -> str:
+    """Return the path of the file which records that a rotation is activating a new key at this path."""
     return os.path.join(state_dir, "rotations", build_state_file_name(path))

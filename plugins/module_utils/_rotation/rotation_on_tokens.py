@@ -106,10 +106,10 @@ class _ObservedKey:
 def run(
     items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
 ) -> Sequence[protocol.InspectionRow | protocol.Row]:
-    """Run one rotation step for keys on tokens, and return each key's state.
+    """Run one step of a key rotation for keys on PKCS#11 tokens, and return each key's state.
 
-    Depending on ``task.step``, this inspects the keys, activates their new keys, or finishes the rotations after the
-    services have been notified.
+    ``items`` has each key's options. Depending on ``task.step``, this inspects the keys, activates their new keys, or
+    finishes the rotations after the services that use the keys have been notified. It adds to ``warnings``.
     """
     requested = [_read_item(item) for item in items]
     with OpenTokens(requested, choose_lock_directory(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
@@ -134,7 +134,7 @@ def run(
 def _exclude_partial_keys(token: OpenToken, removes: bool) -> None:
     """Drop partly written private keys from ``token.objects``, and destroy them if ``removes`` is true.
 
-    A killed switch can leave such objects on SoftHSM. They are not keys, and must not be used.
+    A key rotation that is killed while it relabels a key can leave such objects on SoftHSM. They must not be used.
     """
     prefixes = tuple(f"{key.uri.label}." for key in token.requested_keys)
     partial_keys = []
@@ -186,7 +186,10 @@ def _inspect_key(item: protocol.KeyItem, token: OpenToken | None, state_dir: str
 
 
 def _find_current_key(token: OpenToken, label: str, pending: rotation_files.PendingSwitch | None) -> TokenObject | None:
-    """Return the private key that is in use under a label; raise KeyExists if that is ambiguous."""
+    """Return the token's private key with this label, or None. Raise KeyExists if it is unclear which key is meant.
+
+    An interrupted rotation (``pending``) can leave the old and the new key with this label; the new one is returned.
+    """
     keys = token.list_private_keys(label)
     if pending is not None and len(keys) > 1:  # a run was killed while the old and the new key had the label
         new_keys = [key for key in keys if key.key_id == pending.key_id]
@@ -226,7 +229,11 @@ def _find_problem(
 
 
 def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> key_removal.Removal:
-    """Evaluate whether a replaced key may be destroyed at once, or may have encrypted data and needs an archive."""
+    """Check whether a token key that a rotation replaces must be archived before it is destroyed.
+
+    It must if data may be encrypted to it, unless its options (``item``) set ``destroy_unarchived``. The result has the
+    answer and the reason.
+    """
     removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
     return replace(removal, is_waived=item["destroy_unarchived"])
 
@@ -238,7 +245,10 @@ def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) ->
 
 
 def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
-    """Destroy a key pair on a token, or raise NotArchivedRefused if ``removal`` says that it must be archived first."""
+    """Destroy a key pair on a token, or raise NotArchivedRefused if data may be encrypted to it.
+
+    ``removal`` is the result of that check, and says whether the user has accepted the loss.
+    """
     permit = key_removal.authorize(removal, confirmed={})
     key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
 
@@ -301,7 +311,10 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
 def _build_predecessor_row(
     key: _ObservedKey, old: TokenObject, replacement_times: dict[str, str], state_dir: str, warnings: list[str]
 ) -> protocol.PredecessorRow:
-    """Describe an old key for the controller, and warn if no rotation on this host has recorded its replacement."""
+    """Return the URI, ID, replacement time and archive state of a token key (``old``) that a rotation has replaced.
+
+    ``replacement_times`` is by key ID. If it lacks this key, a warning is added to ``warnings``.
+    """
     facts = token_facts.read_facts(old)
     old_uri = uri.rename(key.location, old.label)
     if facts.key_id not in replacement_times:
@@ -320,12 +333,13 @@ def _build_predecessor_row(
 
 
 def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
-    """Raise an error if a new key that is due for activation has no key to replace, is invalid, or is not archived.
+    """Raise an error if a rotation's new token key has no key to replace, mismatches its public key, or is unarchived.
 
-    An archive is required only for an encryption key with the option ``archive``.
+    Only a key that is about to be activated is checked. Archiving is required only for an encryption key with the
+    option ``archive``.
 
     Args:
-        confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
+        confirmed: By key ID, the digests of the encrypted copies that the controller has found in the key archive.
     """
     if key.switched or key.successor is None or key.problem:
         return
@@ -376,9 +390,10 @@ def _switch(key: _ObservedKey, state_dir: str) -> protocol.Row:
 def _relabel_key(
     key: _ObservedKey, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str
 ) -> None:
-    """Relabel a key pair unless that is done already, and remove what a killed run has left under either label.
+    """Change the label of a key pair on a token during a rotation, unless that is done already.
 
-    A signing key that cannot be relabelled is destroyed instead.
+    Duplicates and lone public keys that an interrupted run has left under either label are removed. A signing key that
+    cannot be relabelled is destroyed instead.
     """
     pair = _find_pair(token, key_id, old_label)
     relabelled_pair = _find_pair(token, key_id, new_label)
@@ -402,7 +417,10 @@ def _relabel_key(
 
 
 def _remove_orphaned_public_key(token: OpenToken, key_id: str, label: str) -> None:
-    """Remove a public key, complete or partial, that a killed run has left without its private key."""
+    """Destroy a token's public key with this ID and label if an interrupted run has left it without its private key.
+
+    A partly written public key is destroyed too.
+    """
     if _find_pair(token, key_id, label) is not None:
         return
     for candidate in token.objects:
@@ -455,9 +473,10 @@ def _build_result_row(
 
 
 def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
-    """Finish a rotation after the services have been notified, and destroy the old key if it has only signed.
+    """Finish a token key's rotation once services use the new key, and return its entry in the module's ``results``.
 
-    A key in ``archived_ids`` is kept, because it may have encrypted data.
+    The old key is destroyed if it has only signed. It is kept if data may be encrypted to it, as is assumed for the
+    archived keys in ``archived_ids``. If it can also sign, a warning is then added to ``warnings``.
     """
     if key.pending_switch is None or key.token is None or not key.switched:
         return _build_result_row(key, key.state, False)

@@ -29,9 +29,11 @@ class _InfoOptions(TypedDict, total=False):
 def run_step(
     step: Callable[[HostTask[protocol.RotationOptions], str], AnyFlowResult], task: HostTask[protocol.RotationOptions]
 ) -> AnyFlowResult:
-    """Run one step of a key rotation on the host, and add the data that it exchanges with the controller.
+    """Run one step of a key rotation on the managed host by calling ``step(task, state_dir)``, and return its result.
 
-    After new keys are activated, the host's archive receipts are updated with the keys' new locations.
+    After an inspection, the new keys' certificates and other data for planning are added to the result. An activation
+    of new keys gets the controller's certificate checks as input, and afterwards the host's files that record the
+    archiving of each key are updated with the keys' new locations.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rotation_files.check_directories(task.params["keys"])
@@ -52,9 +54,9 @@ def run_step(
 
 
 def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
-    """Update the locations of the new and the old key in the host's archive receipts after a rotation.
+    """After a rotation, write the new and the old key's locations to the host's files that record their archiving.
 
-    ``row`` is the result for a key that was replaced, so it has both key IDs.
+    ``row`` is the rotation's result for one key, with both key IDs and locations.
     """
     new_receipt = _receipts.read_receipt(state_dir, cast(str, row["key_id"]))
     old_receipt = _receipts.read_receipt(state_dir, cast(str, row["old_key_id"]))

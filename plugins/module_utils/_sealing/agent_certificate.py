@@ -107,7 +107,7 @@ def check_can_encrypt(certificate: bytes, option: str) -> None:
 
 
 def check_usage(certificate: bytes, option: str, name: str) -> None:
-    """Raise OptionError if the DER certificate has a key usage extension without the bit ``name``."""
+    """Raise OptionError for ``option`` if the DER certificate has a key usage extension without the bit ``name``."""
     usage = _read_key_usage(certificate, option)
     if usage is not None and not getattr(usage, name):
         needed = {"key_encipherment": "keyEncipherment", "key_agreement": "keyAgreement"}[name]
@@ -149,6 +149,7 @@ def check_can_sign(certificate: bytes, option: str) -> None:
 
 
 def _read_key_usage(certificate: bytes, option: str) -> x509.KeyUsage | None:
+    """Return a DER certificate's key usage extension, or None; ``option`` prefixes error messages."""
     try:
         return x509.load_der_x509_certificate(certificate).extensions.get_extension_for_class(x509.KeyUsage).value
     except x509.ExtensionNotFound:

@@ -97,7 +97,10 @@ def decrypt_with_key(message: bytes, private_key: Any, recipient: bytes) -> byte
 
 
 def parse_envelope(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope:
-    """Parse a CMS AuthEnvelopedData message, and raise OpenError unless it has exactly the required encoding."""
+    """Parse a CMS AuthEnvelopedData message into its RecipientInfos, nonce, ciphertext and tag.
+
+    Raise OpenError unless it is DER with this content type, AES-256-GCM, a 16-byte tag and no attributes.
+    """
     try:
         _kind, explicit = cms_parts.read_fields(der.read(message).expect(der.SEQUENCE), der.OID, 0xA0)
         (envelope,) = cms_parts.read_fields(explicit, der.SEQUENCE)

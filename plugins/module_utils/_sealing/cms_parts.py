@@ -68,6 +68,7 @@ _WRAP_ALGORITHM = _encode_sequence(_AES256_WRAP)
 
 
 def _encode_oaep_algorithm(*hash_parameters: bytes) -> bytes:
+    """Encode the DER AlgorithmIdentifier of RSAES-OAEP with SHA-256, whose parameters are absent or NULL."""
     sha256 = _encode_sequence(_SHA256, *hash_parameters)
     mgf1 = _encode_sequence(_MGF1, sha256)
     parameters = _encode_sequence(der.write(0xA0, sha256), der.write(0xA1, mgf1))

@@ -76,7 +76,7 @@ def _parse_group(option: GroupOption, minimum_threshold: int, now: datetime.date
 
 
 def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
-    """Return the agent names in a recovery group's option ``lost``, including those of former agents."""
+    """Return the names of the current or former agents whose keys are lost, from a recovery group's options."""
     lost = option.get("lost") or ()
     if not isinstance(lost, (list, tuple)):
         lost = str(lost).split(",")
@@ -84,7 +84,7 @@ def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
 
 
 def get_lost_agents(option: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names in a recovery group's option ``lost``, without agents replaced in ``successors``.
+    """Return the names of the agents whose keys are lost and who have no successor, from a recovery group's options.
 
     Raises:
         RecoveryGroupError: A name is not that of an agent of the group.
@@ -204,7 +204,10 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
 
 
 def _check_dedicated_wrapping_keys(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
-    """Raise RecoveryGroupError if an agent's RSA unwrapping key has another use: it decrypts unauthenticated input."""
+    """Raise RecoveryGroupError if an agent's RSA key for unwrapping token keys is also another of the agents' keys.
+
+    It must have no other use, because it decrypts unauthenticated input.
+    """
     used_ids = set()
     for agent in agents:
         used_ids.add(agent.agent_id)

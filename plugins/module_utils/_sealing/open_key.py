@@ -51,7 +51,7 @@ def combine_and_decrypt(message: bytes, sealed_key: str, shares: list[Share]) ->
     """Combine Shamir shares into a key-encryption key, and decrypt the archived key with it.
 
     Args:
-        message: The sealed key, a DER CMS message.
+        message: The encrypted private key, a DER CMS message.
         sealed_key: The SHA-256 of the message in hex, from the archive record.
         shares: Shares of one recovery group. Two from the same agent count once. All are checked, even surplus ones.
 
@@ -61,7 +61,7 @@ def combine_and_decrypt(message: bytes, sealed_key: str, shares: list[Share]) ->
     Raises:
         DigestMismatch: The message does not match its digest.
         ShareMismatch: A share belongs to something else, or was altered. The message names the agent.
-        QuorumNotReached: There are shares from fewer than m different agents.
+        QuorumNotReached: Fewer different agents have given shares than the threshold requires.
         OpenError: The combined shares do not decrypt the message.
     """
     # 1.

@@ -132,7 +132,11 @@ def _encode_algorithm(dotted: str) -> bytes:
 def encode_recipient(
     kem: post_quantum_keys.Kem, derivation: str, identifier: bytes, ciphertext: bytes, wrapped: bytes
 ) -> bytes:
-    """Encode a KEMRecipientInfo (RFC 9629 section 3) inside an OtherRecipientInfo with the tag [4]."""
+    """Encode a KEMRecipientInfo (RFC 9629 section 3) inside an OtherRecipientInfo with the tag [4].
+
+    ``derivation`` is the OID of the KDF, ``identifier`` the DER RecipientIdentifier, ``ciphertext`` the KEM ciphertext,
+    and ``wrapped`` the wrapped content key.
+    """
     info = der.write(
         der.SEQUENCE,
         der.write_integer(0),

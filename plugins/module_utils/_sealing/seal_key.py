@@ -91,7 +91,7 @@ def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[Reco
 
 
 def seal_token_key(key: TokenKey, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
-    """Encrypt for archiving an eligible key that its token has already wrapped under a session key."""
+    """Encrypt a private key that a token has wrapped, and return it with a secret share for every recovery agent."""
     _check_options(key_owner, groups)
     _check_usage(f"key {key.facts.key_id}", key.facts.algorithm, key.facts.bound_usage, usage)
     sealed = _seal_content(key.blob, key.facts.key_id, usage, key_owner, groups, key.keys)
@@ -128,7 +128,7 @@ def _seal_content(
 
 
 def _parse_nonsigning_key(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
-    """Parse a private key, and check from its own bytes that it may be archived with this usage."""
+    """Parse a PKCS#8 private key, and raise ArchiveRefusal unless it is an encryption key that allows this usage."""
     info = pkcs8.parse(private_key.pkcs8)
     algorithm = pkcs8.get_algorithm_name(info, private_key.facts.public_key)
     _check_usage(f"key {private_key.facts.key_id}", algorithm, info.usage, usage)
@@ -136,7 +136,10 @@ def _parse_nonsigning_key(private_key: PrivateKey, usage: str) -> pkcs8.PrivateK
 
 
 def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str) -> None:
-    """Raise an ArchiveRefusal unless the usage is for encryption, and suits the key's type and stored usage."""
+    """Raise ArchiveRefusal unless ``usage`` is key transport or key agreement, and suits the key's algorithm.
+
+    It must equal ``bound_usage``, any usage in the key's own attributes. ``label`` prefixes error messages.
+    """
     if usage not in NONSIGNING:
         raise SigningUsageRefused(f"{label}: the usage {usage} is never archived")
     if bound_usage not in (None, usage):
@@ -162,7 +165,11 @@ def _seal_group(
     key_members: _KeyMembers,
     wrapped: Mapping[tuple[str, str], WrappedKey],
 ) -> SealedGroup:
-    """Split a key-encryption key into secret shares, and encrypt each to its recovery agent."""
+    """Split a key-encryption key into secret shares, and encrypt each to its recovery agent.
+
+    Each share also gets the archived key's metadata (``key_members``) and, for a key from a token, the AES key that
+    wraps it (``wrapped``, by group name and agent ID).
+    """
     values_per_agent = shares_split.split(kek, group.threshold, len(group.agents))
     common: _GroupMembers = {
         **key_members,
@@ -183,7 +190,10 @@ def _seal_group(
 def _seal_share(
     agent: RecoveryAgent, values: tuple[str, ...], common: _GroupMembers, wrapped: WrappedKey | None
 ) -> SealedShare:
-    """Build one secret share from its values and metadata, and encrypt it to its recovery agent."""
+    """Build one secret share from its values and metadata (``common``), and encrypt it to its recovery agent.
+
+    ``wrapped`` is the encrypted AES key that wraps a key from a token, or None.
+    """
     share = Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common)
     message = cms_seal.seal_to_certificate(share_text.dump(share), agent.encryption_certificate)
     return SealedShare(agent, share_text.hash_values(values), message)

@@ -70,7 +70,7 @@ class Share:
 
     @property
     def wrapping(self) -> str:
-        """The mechanism with which the token wrapped the key (wrapped_key.py); empty for a key from a file."""
+        """The AES mechanism with which a token wrapped the archived private key; empty for a key from a file."""
         return self.wrapped.wrapping if self.wrapped else ""
 
 

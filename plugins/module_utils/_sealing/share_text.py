@@ -49,7 +49,7 @@ def dump(share: Share) -> bytes:
 
 
 def parse(data: bytes) -> Share:
-    """Parse the text of a secret share. open_key.py checks whether the values match their digest.
+    """Parse the text of a secret share, without checking its values against their digest.
 
     Raises:
         UnknownVersion: The first line is not a known version.
@@ -113,7 +113,7 @@ def _serialize(share: Share) -> bytes:
 
 
 def _parse_wrapped_key(version: str, lines: list[str]) -> tuple[Any, list[str]]:
-    """Split a share's last lines into the token's wrapped session key (None in version 1) and the secret values."""
+    """Split a secret share's last lines into the encrypted AES key that wraps a token key (or None) and the values."""
     if version == VERSION:
         return None, lines
     # Imported here, because hosts whose keys are in files load no token code.
@@ -140,12 +140,14 @@ def _read_field(lines: list[str], index: int, name: str) -> str:
 
 
 def _parse_number(text: str, name: str) -> int:
+    """Parse a secret share's field ``name`` as a number from 1 to 999, or raise FormatError."""
     if not _NUMBER.fullmatch(text):
         raise FormatError(f"share text: {name} must be a number from 1 to {MAX_AGENTS}")
     return int(text)
 
 
 def _validate_share(share: Share) -> None:
+    """Raise FormatError if a field of a secret share is invalid."""
     check_name(share.key_owner, "the key owner")
     check_name(share.group, "the recovery group's name")
     if share.usage not in NONSIGNING:

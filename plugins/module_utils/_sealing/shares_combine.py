@@ -27,12 +27,13 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
     """Reconstruct the 32-byte key-encryption key from ``threshold`` Shamir shares. Surplus shares are not used.
 
     Args:
-        values: The value lines of each agent's share.
+        values: For each share, two ``<index>-<hex>`` strings, one per half of the key; with a threshold of 1, the key
+            itself in hex.
 
     Raises:
         MissingLibrary: The threshold is 2 or more, and Cryptodome is missing.
         QuorumNotReached: There are too few different share indexes.
-        FormatError: A value line is malformed.
+        FormatError: A string is malformed.
     """
     if threshold == 1 and values:
         return _decode_hex(values[0][0], 32)

@@ -23,7 +23,7 @@ BLOCK_SIZE = 16
 
 
 def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...]:
-    """Split a 32-byte key into Shamir shares, and return each agent's secret value lines in order (docs/formats.md).
+    """Split a 32-byte key into Shamir shares, and return each agent's share as lines of text.
 
     Raises:
         MissingLibrary: The threshold is 2 or more, and Cryptodome is missing.

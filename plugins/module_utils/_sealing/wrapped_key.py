@@ -70,7 +70,7 @@ class TokenKey:
 
 
 def build_mac_input(key_id: str, key_owner: str, group: str, agent_id: str) -> bytes:
-    """Return the CMAC input that binds a token's session key to a key, owner, recovery group and agent.
+    """Return the CMAC input that binds the AES key that wraps a private key to its ID, owner, group and agent.
 
     It is unambiguous, because names contain no line breaks.
     """
@@ -78,7 +78,7 @@ def build_mac_input(key_id: str, key_owner: str, group: str, agent_id: str) -> b
 
 
 def dump(wrapped: WrappedKey) -> list[str]:
-    """Format a wrapped session key as lines of a secret share, or raise FormatError if a field is invalid."""
+    """Format the encrypted AES key that wraps a token's key as lines of a secret share, or raise FormatError."""
     _validate_fields(wrapped)
     ciphertext = canonical.encode_base64(wrapped.ciphertext)
     values = (wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash, ciphertext, wrapped.mac)
@@ -86,7 +86,7 @@ def dump(wrapped: WrappedKey) -> list[str]:
 
 
 def parse(lines: Sequence[str]) -> WrappedKey:
-    """Parse the lines of a wrapped session key, or raise FormatError. share_text.parse checks their canonical form."""
+    """Parse the encrypted AES key that wraps a token's key from lines of a secret share, or raise FormatError."""
     if len(lines) != len(_FIELDS):
         raise FormatError("share text: the lines of the wrapped key are not complete")
     for line, name in zip(lines, _FIELDS):
@@ -103,6 +103,7 @@ LINE_COUNT = len(_FIELDS)
 
 
 def _validate_fields(wrapped: WrappedKey) -> None:
+    """Raise FormatError if an RSA-encrypted AES key has an invalid algorithm, key ID, MAC or size."""
     if wrapped.wrapping not in WRAPPINGS or wrapped.oaep_hash not in HASHES:
         raise FormatError("share text: the key wrap mechanism is unsupported")
     if not _DIGEST.fullmatch(wrapped.wrapping_key) or not _MAC.fullmatch(wrapped.mac):

@@ -154,6 +154,8 @@ def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> by
 def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
     """Unwrap a private key that a token wrapped under an AES session key, and return the DER PrivateKeyInfo.
 
+    ``wrapping`` names the AES mechanism, such as ``aes-kwp``, and ``blob`` is the wrapped private key.
+
     Raises:
         OpenError: The mechanism is unknown, unwrapping fails, or the result is not DER.
     """
@@ -165,7 +167,10 @@ def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
 
 
 def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
-    """Wrap a DER PrivateKeyInfo under an AES key for import into a token, with one of ``SUPPORTED_WRAPPINGS``."""
+    """Wrap a DER PrivateKeyInfo (``content``) under an AES key, for import into a PKCS#11 token.
+
+    ``wrapping`` names the mechanism: ``aes-kwp``, ``aes-kw-pkcs7`` or ``aes-cbc-pad``.
+    """
     if wrapping == "aes-kwp":
         return bytes(aes_key_wrap_with_padding(key, content))
     if wrapping == "aes-kw-pkcs7":
@@ -178,6 +183,7 @@ def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
 
 
 def _add_pkcs7_padding(content: bytes, bits: int) -> bytes:
+    """Add PKCS#7 padding for a block size of ``bits``."""
     padder = padding.PKCS7(bits).padder()
     return bytes(padder.update(content) + padder.finalize())
 
@@ -192,11 +198,13 @@ def _strip_trailing_zeros(content: bytes) -> bytes:
 
 
 def _remove_pkcs7_padding(content: bytes, bits: int) -> bytes:
+    """Remove the PKCS#7 padding for a block size of ``bits``, or raise ValueError if it is invalid."""
     unpadder = padding.PKCS7(bits).unpadder()
     return bytes(unpadder.update(content) + unpadder.finalize())
 
 
 def _unwrap_aes_cbc(key: bytes, blob: bytes) -> bytes:
+    """Decrypt a wrapped key with AES-CBC, and remove its PKCS#7 padding. The first 16 bytes of ``blob`` are the IV."""
     iv = blob[:16]
     decryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).decryptor()
     padded = decryptor.update(blob[16:]) + decryptor.finalize()
@@ -212,6 +220,7 @@ def _unwrap_aes_kw(key: bytes, blob: bytes) -> bytes:
 
 
 def _unwrap_aes_kw_pkcs7(key: bytes, blob: bytes) -> bytes:
+    """Unwrap a key with AES key wrap (RFC 3394), and remove its PKCS#7 padding to 8-byte blocks."""
     return _remove_pkcs7_padding(aes_key_unwrap(key, blob), 64)
 
 

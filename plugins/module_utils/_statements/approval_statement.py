@@ -78,7 +78,11 @@ class Approval(Statement):
         return 2 if any(share.wrapped_key for share in self.shares) else 1
 
     def validate(self, version: int) -> None:
-        """Raise FormatError if a key share in a version 3 approval lacks the digests of its inner CMS messages."""
+        """Raise FormatError if a recovery agent's approval lacks a digest that its format version requires.
+
+        In version 3, each secret share is a CMS message that is encrypted a second time with ML-KEM, and must come with
+        the digest of the inner message. So must any wrapped key that accompanies it.
+        """
         if version != 3:
             return
         for share in self.shares:
@@ -90,7 +94,11 @@ class Approval(Statement):
 def build_poll(
     request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]
 ) -> Poll:
-    """Build the input for counting the agents' approvals to recover one key. The requester has no vote."""
+    """Bundle the recovery agents' signed approvals to recover one key with the conditions under which they count.
+
+    ``approvals`` has the DSSE envelopes by agent ID. An approval must name this request and key, and must not be from
+    the requester. Nothing is verified yet.
+    """
     requester_id = key_id_of_certificate(request.requester_certificate)
     purpose = {"request_id": request_id, "key_id": key_id}
     return Poll(Approval, purpose, excluded={requester_id}, envelopes=approvals)

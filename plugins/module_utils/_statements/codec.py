@@ -145,7 +145,7 @@ class Statement(Document):
 
     @classmethod
     def read_unverified(cls: type[_Self], envelope: bytes) -> _Self:
-        """Parse a DSSE envelope without verifying it, to find the signer or report progress; raise FormatError."""
+        """Return the statement in a DSSE envelope without verifying its signature, or raise FormatError."""
         return cls.parse(dsse.read_unverified_payload(envelope, cls.PAYLOAD_TYPE))
 
     @classmethod

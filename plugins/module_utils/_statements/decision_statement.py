@@ -113,9 +113,10 @@ class DecisionApproval(Statement):
 
 
 def build_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Build the input for counting the agents' approvals of a proposal, such as to destroy archived keys.
+    """Bundle the recovery agents' signed approvals of a proposal with the conditions under which they count.
 
-    ``approvals`` has the DSSE envelopes by agent ID. The requester has no vote.
+    A proposal is, for example, to destroy archived keys. ``approvals`` has the DSSE envelopes by agent ID. An approval
+    must name this proposal, and must not be from its requester. Nothing is verified yet.
     """
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
     requester_id = key_id_of_certificate(decision.requester_certificate)

@@ -103,7 +103,10 @@ def _verify(envelope: bytes, certificates: Sequence[bytes]) -> Event:
 
 
 def parse_all(contents: Iterable[bytes | None]) -> Iterator[Event]:
-    """Yield the well-formed events without verifying them. Log verification reports the objects that are skipped."""
+    """Parse entries of the event log without verifying their signatures, and yield them.
+
+    Entries that are None, empty or malformed are skipped; the separate verification of the log reports them.
+    """
     for content in contents:
         if content:
             with contextlib.suppress(FormatError):

@@ -69,7 +69,10 @@ class HandedShare:
 
     @property
     def digest(self) -> str:
-        """The digest by which an archive record names the encrypted key share, without any post-quantum encryption."""
+        """The SHA-256 of the encrypted secret share, taken before any second, post-quantum encryption was added.
+
+        The key's archive record identifies the share by this digest.
+        """
         return self.message_digest or canonical.hash_bytes(self.message)
 
     @property

@@ -61,7 +61,7 @@ class Enrolment:
     post_quantum_certificate: str = field(repr=False)
 
     def as_option(self) -> AgentOption:
-        """Return the agent as an item of the option ``agents`` of a recovery group."""
+        """Return a recovery agent's name and PEM certificates as a dictionary, in the form that the inventory uses."""
         return AgentOption(
             name=self.name,
             encryption_certificate=self.encryption_certificate,
@@ -126,7 +126,10 @@ class Letter(Document):
         return f"{agent_name[:40]}-{self.step.name}-{self.compute_id()[:12]}"
 
     def validate(self, version: int) -> None:
-        """Raise FormatError if a task for a recovery agent has an unknown action, or not the one new agent it needs."""
+        """Raise FormatError if a message that asks a recovery agent to perform an action is invalid.
+
+        The action must be known. One that passes secret shares to a single new agent must name exactly one such agent.
+        """
         if self.step.name not in STEPS:
             raise UnknownVersion("letter: its step is unknown to this version")
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:

@@ -40,9 +40,9 @@ class Lift(Statement):
 
 
 def build_poll(key_id: str, freeze_id: str, lifts: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Build the input for counting the agents' approvals to unblock the recovery of a key.
+    """Bundle the recovery agents' signed approvals to unblock a key's recovery with the conditions for them to count.
 
-    ``freeze_id`` identifies the block, and ``lifts`` has the signed approvals by agent ID. No agent is excluded,
-    because unlike a recovery, this has no requester.
+    Recovery is blocked when an archived key is proven to sign. ``freeze_id`` identifies the block, and ``lifts`` has
+    the approvals by agent ID. No agent is excluded from the vote, because it has no requester.
     """
     return Poll(Lift, {"key_id": key_id, "freeze_id": freeze_id}, excluded=(), envelopes=lifts)

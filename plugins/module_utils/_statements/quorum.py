@@ -72,19 +72,19 @@ def count_votes(
     accept: Callable[[RecordedAgent, Any], Any] = lambda _agent, statement: statement,
     report: Callable[[RecordedAgent, KeyopsError], None] = lambda _agent, _error: None,
 ) -> Tally:
-    """Count the valid signed approvals of a recovery group's agents against its threshold.
+    """Count the valid signed approvals of a recovery group's agents; return who voted, who has not, and the shortfall.
 
-    An approval in ``poll`` counts if it verifies with the agent's certificate in the archive record (rule 1), names
-    what is being decided (rule 2), and the agent is not excluded. Each signing key has one vote.
+    An approval in ``poll`` counts if it verifies with the agent's certificate in ``group``, names what is being
+    decided, and ``poll`` does not exclude the agent (as it does a requester). Each signing key has one vote.
 
     Args:
-        granted: Agents who count without an envelope, such as the author of a proposal that the caller has verified.
+        granted: Agents who count without an approval, such as the author of a proposal that the caller has verified.
         accept: A further condition on a valid statement. It returns the vote to record, or None to reject it.
-        report: Receives the error for each envelope that breaks rule 1 or 2.
+        report: Receives the agent and the error for each approval that does not verify or is about something else.
     """
 
     def find_vote(agent: RecordedAgent) -> Any:
-        """Return the agent's newest valid and accepted vote, or None."""
+        """Return a recovery agent's newest valid signed approval, as the callback ``accept`` converts it, or None."""
         for envelope in reversed(poll.envelopes.get(agent.agent_id, ())):
             try:
                 statement = _verify(poll.kind, envelope, agent.signing_certificate)  # 1
@@ -118,7 +118,7 @@ def count_votes(
 
 
 def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
-    """Return whether ``poll`` has a valid signed approval from this recovery agent, who must not be excluded."""
+    """Return whether a recovery agent may take part in a vote (``poll``), and has signed a valid approval in it."""
     group_of_one = RecordedGroup("", 1, "", (agent,))
     return bool(count_votes(group_of_one, poll).votes)
 
@@ -130,7 +130,10 @@ def would_reach_quorum(group: RecordedGroup, agents: Collection[RecordedAgent]) 
 
 
 def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
-    """Verify a DSSE envelope through the cache, and return the statement or raise the cached error."""
+    """Verify a DSSE envelope with a DER certificate, and return its payload as an instance of the class ``kind``.
+
+    Results are cached, including errors, which are raised again.
+    """
     outcome = _verify_cached(kind, envelope, certificate)
     if isinstance(outcome, Statement):
         return outcome
@@ -140,7 +143,10 @@ def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
 
 @functools.lru_cache(maxsize=1024)  # one envelope, valid or not, may be about thousands of keys
 def _verify_cached(kind: Any, envelope: bytes, certificate: bytes) -> Statement | tuple[type[KeyopsError], str]:
-    """Verify a DSSE envelope, and return the statement, or the error's class and message so that both are cached."""
+    """Verify a DSSE envelope with a DER certificate, and return its payload as an instance of the class ``kind``.
+
+    On failure, return the error's class and message instead of raising it, so that failures are cached too.
+    """
     try:
         return kind.verify(envelope, certificate)
     except (FormatError, RecoveryError) as error:

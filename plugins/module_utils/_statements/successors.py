@@ -87,6 +87,9 @@ class NewGroup:
 
 
 def compute_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:
-    """Return the digest that identifies a recovery group. People compare it, and statements are looked up by it."""
+    """Return the ID of a recovery group: the SHA-256 of its name, its threshold and its agents' sorted IDs.
+
+    People compare this ID, and the signed messages about a change of the group are looked up by it.
+    """
     value = {"name": name, "threshold": threshold, "agents": sorted(agent_ids)}
     return canonical.hash_bytes(canonical.dumps(value))

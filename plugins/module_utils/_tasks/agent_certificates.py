@@ -110,7 +110,7 @@ def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: 
 def _build_row(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
     """Return a certificate file's entry in the module's ``results``: its path, whether it is new, and its PEM.
 
-    It has only the certificate, though a CA's file may contain more.
+    Only the file's first certificate is returned, without any other text. In check mode, a new one's PEM is None.
     """
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
@@ -232,7 +232,7 @@ def _check_csr_keys(csrs: dict[str, x509.CertificateSigningRequest], signing_key
 
 
 def _read_verified_csr(path: str, option: str) -> x509.CertificateSigningRequest:
-    """Read a CSR file and verify its signature."""
+    """Read a PEM CSR file, verify its signature and return it. ``option`` names the module option in error messages."""
     existing = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if existing is None:
         raise KeyNotFound(f"{option}: there is no CSR at {path}; create it with csr first")
@@ -243,19 +243,25 @@ def _read_verified_csr(path: str, option: str) -> x509.CertificateSigningRequest
 
 
 def _read_certificate_file(path: str, option: str) -> Any:
+    """Return the first certificate in a PEM file. ``option`` names the module option in error messages."""
     return _load_certificate(safe_files.read_file(path, MAX_KEY_FILE_SIZE), option)
 
 
 def _load_csr(content: bytes, option: str) -> Any:
+    """Parse the first CSR in PEM data. ``option`` names the module option in error messages."""
     return _parse_pem(x509.load_der_x509_csr, content, pem.CSR, option)
 
 
 def _load_certificate(content: bytes, option: str) -> Any:
+    """Parse the first certificate in PEM data. ``option`` names the module option in error messages."""
     return _parse_pem(x509.load_der_x509_certificate, content, pem.CERTIFICATE, option)
 
 
 def _parse_pem(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ...], option: str) -> Any:
-    """Parse the first PEM block with one of these labels. Raise FormatError if it or its public key is unreadable."""
+    """Pass the DER of the first PEM block with one of these labels to ``parser``, and return the certificate or CSR.
+
+    Raise FormatError, naming the module option ``option``, if the block or its public key is unreadable.
+    """
     try:
         parsed = parser(pem.read_contents(content, labels)[0])
         parsed.public_key()

@@ -96,7 +96,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _read_existing_certificate(path: str, content: bytes) -> str:
-    """Return the PEM of the certificate alone, since a CA's file may contain more. Raise OptionError if it expired."""
+    """Return the certificate in a PEM file's content, without surrounding text. Raise OptionError if it has expired."""
     encoded = agent_certificate.read_certificate(content, "certificate", None, load_key=False)
     certificate = x509.load_der_x509_certificate(encoded)
     agent_certificate.require_unexpired({path: certificate}, times.now())
@@ -104,6 +104,7 @@ def _read_existing_certificate(path: str, content: bytes) -> str:
 
 
 def _load_private_key(content: bytes, params: protocol.Options) -> Any:
+    """Load an ML-KEM private key from a key file's content, with the passphrase in the module's options."""
     try:
         return post_quantum_keys.read_file(content, params["passphrase"])
     except KeyopsError as error:
@@ -111,6 +112,7 @@ def _load_private_key(content: bytes, params: protocol.Options) -> Any:
 
 
 def _serialize_private_key(key: Any, passphrase: str | None) -> bytes:
+    """Return the content of a PKCS#8 key file for an ML-KEM private key, encrypted if there is a passphrase."""
     return key_file.serialize_pkcs8(post_quantum_keys.dump(key), passphrase)
 
 

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Test that a recovery agent can still decrypt a sample of their key shares, and sign the result.
 
-    In the step ``FAIL``, only sign a statement that they cannot.
+    If ``task.step`` asks for a failure report instead, only sign a statement that the agent cannot decrypt them.
     """
     if task.step == protocol.FAIL.name:
         return _sign_failure(task)

@@ -105,7 +105,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirme
 
 
 def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
-    """Open the task's tokens until the stack closes, and return their ``TokenKeys``, or None if there are none."""
+    """Open the PKCS#11 tokens of the task's keys until ``stack`` closes; return an object to access them, or None."""
     all_keys: list[protocol.KeyAccess] = []
     for item in task.params["keys"]:
         all_keys.append(item)
@@ -186,7 +186,10 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
-    """Check one key and its options, and return the plan for its CSR; name the key in any error."""
+    """Check one key's options, and return the desired and the existing CSR; name the key in any error.
+
+    ``tokens`` gives access to the open PKCS#11 tokens, if any.
+    """
     try:
         return _build_plan(item, state_dir, check_mode, tokens)
     except KeyopsError as error:
@@ -194,7 +197,10 @@ def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens:
 
 
 def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
-    """Check one key and its options, and return the plan for its CSR."""
+    """Check one key's options, and return the desired and the existing CSR.
+
+    ``tokens`` gives access to the open PKCS#11 tokens, if any.
+    """
     path = os.path.normpath(item["path"])
     mode = _parse_mode(item["mode"])
     key = keys.read_key(item, check_mode, tokens)
@@ -256,7 +262,7 @@ def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | No
 def _read_existing_csr(
     path: str, parse: Callable[[bytes], csr_profiles.Content | None]
 ) -> tuple[safe_files.ExistingFile | None, csr_profiles.Content | None]:
-    """Return the existing CSR file and its parsed content. Raise FileError if the file is not a CSR."""
+    """Return a CSR file and its parsed content, or two Nones if it is missing. Raise FileError if it is not a CSR."""
     existing = safe_files.read_existing(path, _MAX_CSR_SIZE)
     if existing is None:
         return None, None

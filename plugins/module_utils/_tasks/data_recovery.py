@@ -47,10 +47,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> AnyFlowResult:
-    """Decrypt the task's messages, mailboxes and files with the keys in the option ``keys``.
+    """Decrypt the messages, mailboxes and files that the task names, and return the module's result.
 
-    A task with the option ``seal``, which names an output directory whose checksum list is signed, is delegated to
-    ``sealed_recovery``.
+    The private keys are those in the option ``keys``. If the task asks for an output directory with a signed list of
+    checksums (the option ``seal``), the module ``sealed_recovery`` does the work, and can use archived keys too.
     """
     if task_paths.sealed_directory is not None:
         # Imported lazily, so that a task that supplies its keys does not load the code that recovers archived keys.
@@ -77,7 +77,8 @@ def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.Ta
 def _list_lock_names(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> list[str]:
     """Return the names of the locks that keep two runs from writing the same decrypted data.
 
-    They name the output directory in the option ``seal`` and any recovery request, or else the set of output paths.
+    If the output goes to a directory with signed checksums, there is a lock for it and one for any key recovery
+    request. Otherwise one lock covers the set of output paths.
     """
     if task_paths.sealed_directory is None:
         output_paths = sorted(source.dest for source in task_paths.sources)

@@ -55,9 +55,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, None]:
-    """Verify a proposal about archived keys, and sign the recovery agent's approval of it.
+    """Verify a proposal about archived keys, such as to destroy them, and sign the recovery agent's approval of it.
 
-    An approval is signed under each of the agent's IDs in the archive records that has none yet.
+    An agent who has had several encryption keys has an ID for each. One approval is signed for each ID that has not
+    approved yet.
     """
     params = task.params
     relay = task.read_relay(protocol.APPROVE)

@@ -99,7 +99,10 @@ def read_proposal(row: Any) -> Proposal:
 
 
 def read_sentences(value: object) -> tuple[str, ...]:
-    """Escape each of a host's messages to one printable line; raise FormatError unless they are a list of strings."""
+    """Return the messages that a managed host sent, with line breaks and other unprintable characters escaped.
+
+    Raise FormatError unless ``value`` is a list or tuple of strings.
+    """
     if not isinstance(value, (list, tuple)) or not all(isinstance(text, str) for text in value):
         raise FormatError(_MALFORMED)
     return tuple(_escape(text) for text in value)

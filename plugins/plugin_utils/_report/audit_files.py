@@ -172,6 +172,7 @@ class _StreamedJson:
     build: Callable[[], object]
 
     def __iter__(self) -> Iterator[bytes]:
+        """Build the value again, and return an iterator over the chunks of its JSON encoding."""
         return _encode_json(self.build())
 
 
@@ -320,7 +321,10 @@ def _validate_outcome(value: Any) -> Outcome:
 
 
 def _parse_heads(value: Any) -> StoredHeads:
-    """Validate the parsed head.json, and return the numbers and digests of the last log events that audits saw."""
+    """Validate the parsed file head.json, in which audits note the event log's last entry to detect a rollback.
+
+    Return the number and digest of the entry that the last audit noted, and of earlier ones that the log has lost.
+    """
     last = _parse_head(value)
     missed = tuple(_parse_head(head) for head in value.get("missed", []))
     return StoredHeads(last, missed)

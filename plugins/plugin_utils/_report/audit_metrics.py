@@ -58,7 +58,10 @@ def _format_metrics(audit: Outcome) -> Iterator[str]:
 
 
 def _format_state_metrics(audit: Outcome) -> Iterator[str]:
-    """Yield the metrics for certificate expiry and key recoverability, which audits of earlier releases lack."""
+    """Yield Prometheus lines with the numbers of expired and expiring certificates, and of recoverable archived keys.
+
+    A metric is left out if the audit result lacks its data, as the results of earlier releases do.
+    """
     summary = audit["summary"]
     if "expired_certificates" in summary:
         samples = [

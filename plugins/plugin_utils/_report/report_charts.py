@@ -304,7 +304,13 @@ def _draw_columns(
     headings: tuple[str, ...],
     rows: tuple[tuple[str, ...], ...],
 ) -> Chart:
-    """Lay out a stacked column chart with a label below each column. ``headings`` and ``rows`` form its table."""
+    """Compute the rectangles and labels of a stacked column chart for the HTML report.
+
+    Args:
+        columns: The stacked parts of each column, bottom first. ``labels`` has the text below each column.
+        legend: The CSS class and description of each colour.
+        rows: The cells of a table with the same data, whose column titles are ``headings``.
+    """
     largest_total = 1
     for segments in columns:
         total = sum(segment.value for segment in segments)

@@ -54,7 +54,8 @@ class Coverage:
         Return, by key ID, the name of the recovery group that has these shares. Other keys are left out.
 
         Args:
-            ignored_paths: Vault paths of sealed keys and shares that count as destroyed.
+            records: The archive records of the keys to check, by key ID.
+            ignored_paths: Vault paths of encrypted keys and shares to treat as already destroyed.
         """
         revisions_by_key = {key_id: list(revisions) for key_id, revisions in records.items()}
         existing = self._vault.exists(_iter_object_paths(revisions_by_key, ignored_paths))
@@ -183,9 +184,10 @@ class ExposedStatementShares:
                 agent_ids.add(to_id)
 
     def find_exposed(self, revision: Record, group: RecordedGroup) -> set[str]:
-        """Identify a recovery group's key shares that an agent's signed statement has without post-quantum encryption.
+        """Find a recovery group's secret shares that agents have sent to others without post-quantum encryption.
 
-        The identifier is the digest of the share's values, or a serial number if the share's agent is unknown.
+        ``revision`` is the archive record of the key that the shares protect. Return one string per share, so that they
+        can be counted: the digest of the share's values, or a serial number if it is unknown whose share it is.
         """
         exposed = set()
         for agent in group.agents:

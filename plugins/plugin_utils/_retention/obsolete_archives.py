@@ -41,9 +41,9 @@ class ObsoleteArchive:
     replacement: Record = field(repr=False)
 
     def list_old_agents(self) -> list[tuple[str, RecordedAgent]]:
-        """Return the recovery agents of this obsolete copy of a key, each with the name of their recovery group.
+        """Return the group name and the recovery agent for each holder of a secret share of this old copy of a key.
 
-        Agents who appear only in superseded revisions of the archive record are left out.
+        Versions of the key's archive record that a later change of agents has replaced are ignored.
         """
         agents = []
         for revision in self.in_use:
@@ -56,13 +56,16 @@ class ObsoleteArchive:
 def find(
     valid: Sequence[Record], in_use: Sequence[Record], missing: Set[str], roster: Roster
 ) -> Iterator[ObsoleteArchive]:
-    """Yield each archived copy of one key whose agents have lost their quorum, if another copy can be recovered.
+    """Yield the obsolete encrypted copies of a private key that was archived more than once.
 
-    ``valid`` has all valid revisions of the key's archive record, and ``in_use`` those that are not superseded.
-    ``roster`` has the recovery agents in the inventory.
+    A copy is obsolete if too many of the recovery agents who hold its secret shares are reported as lost, and another
+    copy can be recovered.
 
     Args:
-        missing: The vault paths of the key's sealed keys and shares that are absent or damaged.
+        valid: All valid versions of the key's archive record.
+        in_use: The versions that no later change of agents has replaced.
+        missing: The vault paths of the key's encrypted copies and shares that are absent or damaged.
+        roster: The recovery agents in the inventory.
     """
     sealed_keys = list(dict.fromkeys(revision.sealed_key for revision in in_use))
     if len(sealed_keys) < 2:
@@ -79,7 +82,10 @@ def find(
 
 
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
-    """Return whether so many agents are reported as lost that a recovery group in this archive record has no quorum."""
+    """Return whether any recovery group in a key's archive record has too few agents left to recover the key.
+
+    An agent counts as gone only if the inventory (``roster``) reports them as lost.
+    """
     for group in revision.groups:
         remaining = [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
         if not would_reach_quorum(group, remaining):
@@ -88,15 +94,16 @@ def has_lost_quorum(revision: Record, roster: Roster) -> bool:
 
 
 def list_current_agents(group: RecordedGroup, roster: Roster) -> list[RecordedAgent]:
-    """Return the agents of an archive record's recovery group who are still in the inventory and are not lost."""
+    """Return the agents of a recovery group who are still in the inventory (``roster``) and can approve a recovery."""
     return [agent for agent in group.agents if roster.find(agent) and not roster.is_lost(group.name, agent)]
 
 
 def _is_usable_replacement(revision: Record, missing: Set[str], roster: Roster) -> bool:
-    """Return whether a key's archive record is usable enough to make an older archived copy of the key unnecessary.
+    """Return whether the copy of a key in this archive record is recoverable, so that older copies are unnecessary.
 
-    Each of its recovery groups must have at least the inventory's threshold, and a quorum of current agents with intact
-    shares. ``missing`` has the vault paths of the encrypted keys and shares that are absent or damaged.
+    Each of its recovery groups must require at least as many approvals as the inventory (``roster``) configures, and
+    have a quorum of current agents with intact secret shares. ``missing`` has the vault paths of the encrypted keys and
+    shares that are absent or damaged.
     """
     if paths.sealed_key(revision.sealed_key) in missing:
         return False

@@ -142,9 +142,10 @@ class OldShares:
         return warnings
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
-        """Return the old secret shares of these keys whose destruction the recovery agents have approved.
+        """Return the vault paths and key IDs of the old secret shares whose destruction the agents have approved.
 
-        Also remember which agents have yet to approve, and which have been replaced by successors.
+        ``page`` has the archived keys to check. Also remember which recovery agents have yet to approve, and which have
+        been replaced by new agents.
         """
         valid, in_use = current_revisions.read_valid_and_current(self._vault, [target.key_id for target in page])
         poll = decisions.read_poll(self._vault, self._decision_id, self._decision, in_use)
@@ -178,7 +179,10 @@ class OldShares:
         return Batch(unlayered.keys(), set(unlayered.values()), "shares without their post-quantum layer")
 
     def _find_unneeded_statements(self) -> Batch:
-        """Return the signed transfers of key shares between recovery agents in which no share is still needed."""
+        """Return the vault paths and key IDs of the messages between recovery agents that can be destroyed.
+
+        These are the signed messages that passed secret shares to new agents, and in which no share is still needed.
+        """
         statements = share_statements.read(self._vault, self._is_retiring)
         needed_key_ids: set[str] = set()
         for statement in statements.values():
@@ -239,10 +243,11 @@ class OldShares:
     def _find_unlayered_duplicates(
         self, approved: Mapping[str, Iterable[Record]], poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
-        """Find the key shares that can be destroyed because they are also stored with post-quantum encryption.
+        """Find the secret shares that can be destroyed because the vault also has them with post-quantum encryption.
 
-        Return their key IDs by vault path. Only shares in ``named_digests`` are considered, and only if their own agent
-        has approved the destruction in ``poll``.
+        Return their key IDs by vault path. ``approved`` has the archive records of the keys to check, by key ID. A
+        share counts only if the proposal to destroy it lists its digest (``named_digests``), and the recovery agent who
+        holds it has signed an approval (``poll``).
         """
         key_id_by_path = {}
         for key_id, revisions in approved.items():
@@ -254,10 +259,11 @@ class OldShares:
         }
 
     def _find_unconfirmed_digests(self, approved: ValidRevisions, poll: Poll, named_digests: Set[str]) -> set[str]:
-        """Return the digests of key shares that are stored only with post-quantum encryption, and are untested.
+        """Return the digests of secret shares that exist only with post-quantum encryption, and may be undecryptable.
 
-        A share is tested if it is in ``named_digests`` and its agent has approved in ``poll``. Otherwise the signed
-        statement that transferred it to the agent may hold its only usable copy, and must be kept.
+        ``approved`` has the archive records of the keys to check. A share is known to decrypt if a proposal to destroy
+        old shares lists it (``named_digests``) and its recovery agent has signed an approval (``poll``). Otherwise the
+        message that transferred it to the agent may hold its only usable copy, and must be kept.
         """
         unconfirmed = set()
         for revisions in approved.values():
@@ -270,11 +276,17 @@ class OldShares:
     def _find_replaced(
         self, valid: ValidRevisions, approved: ValidRevisions, poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
-        """Return, by vault path, the key ID of each former agent's share that may be destroyed, even if it already is.
+        """Find the secret shares of former recovery agents that may be destroyed; return their key IDs by vault path.
 
-        The share must be in ``named_digests``. Enough of the agent's successors must have approved in ``poll``, and
-        have recently proven that they can decrypt shares. For the other replaced shares in ``named_digests``, remember
-        which successors must still act.
+        Shares that are already destroyed are included. Enough of the new agents who replace a share's holder must have
+        approved, and have recently proven that they can decrypt shares. For the other replaced shares that the proposal
+        lists, remember which new agents must still act.
+
+        Args:
+            valid: All valid versions of the keys' archive records, by key ID.
+            approved: The current versions, for the keys for which a quorum has approved the destruction.
+            poll: The agents' signed approvals.
+            named_digests: The digests of the shares that the proposal lists. Other shares are never returned.
         """
         replaced = {}
         successors: set[RecordedAgent] = set()

@@ -36,14 +36,18 @@ class ShareSuccessors:
     needed: int
 
     def are_enough(self, eligible: Set[RecordedAgent]) -> bool:
-        """Return whether enough of the agents whose key shares replace an old share are in ``eligible``."""
+        """Return whether ``eligible`` has enough of the new recovery agents who replace an old secret share's holder.
+
+        That is the successor of a single agent, or a quorum if the whole group was replaced.
+        """
         return sum(agent in eligible for agent in self.agents) >= self.needed
 
 
 def have_enough_successors(successor_sets: Iterable[ShareSuccessors], eligible: Set[RecordedAgent]) -> bool:
-    """Return whether enough of the recovery agents whose key shares replace an old share are in ``eligible``.
+    """Return whether ``eligible`` has enough of the new recovery agents who replace the holder of an old secret share.
 
-    This must be true for each of ``successor_sets``, which has one entry per current revision of the archive record.
+    Each item of ``successor_sets`` has these agents, and how many of them are needed, for one current version of the
+    key's archive record. All items must be satisfied.
     """
     return all(successors.are_enough(eligible) for successors in successor_sets)
 
@@ -60,18 +64,19 @@ class ReplacedShares:
     """Finds the shares of former agents that successors have replaced. Each agent's takeovers are read only once."""
 
     def __init__(self, vault: Vault) -> None:
+        """Prepare to search the vault for former recovery agents' secret shares that new agents have taken over."""
         self._vault = vault
         self._accepted_cache: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
 
     def find(self, valid: Mapping[str, Sequence[Record]], in_use: ValidRevisions) -> dict[str, list[ShareSuccessors]]:
-        """Find the key shares of former recovery agents that new agents' shares have replaced.
+        """Find the secret shares of former recovery agents that new agents' shares have replaced.
 
-        Return, by each old share's path below ``shares/``, these new agents in each current revision of the key's
-        archive record.
+        Return a list by the vault path of each old share. For each current version of the key's archive record, it has
+        the new agents and how many of them are needed to do without the old share.
 
         Args:
-            valid: All valid revisions of some keys.
-            in_use: The revisions of these keys that are not superseded.
+            valid: All valid versions of some keys' archive records, by key ID.
+            in_use: The versions that no later change of agents has replaced.
         """
         replaced: dict[str, list[ShareSuccessors]] = {}
         for key_id, revisions in valid.items():
@@ -145,9 +150,10 @@ class ReplacedShares:
 
 
 def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Iterable[Record]) -> list[RecordedGroup]:
-    """Return the recovery groups in the current archive records ``in_use`` that continue a superseded group.
+    """Return the current versions of a recovery group whose agents have changed.
 
-    They protect the same encrypted copy of the key as ``revision``, and have the old group's name and key-encryption
+    ``old_group`` is from the outdated archive record ``revision``, and ``in_use`` has the key's current records. A
+    group in them matches if it protects the same encrypted copy of the key, and has the same name and key-encryption
     key.
     """
     groups = []
@@ -213,8 +219,8 @@ class DecisionShares:
         The proposal on which the recovery agents vote lists these digests.
 
         Args:
-            valid: All valid revisions of the keys.
-            in_use: The revisions that are not superseded.
+            valid: All valid versions of the keys' archive records, by key ID.
+            in_use: The versions that no later change of agents has replaced.
         """
         named_paths = self._find_duplicates(valid, in_use)
 

@@ -97,11 +97,10 @@ def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> No
 
 
 def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
-    """End the waiting periods of all proposals to destroy obsolete key shares, except those in ``decision_ids``.
+    """Cancel each proposal to destroy old secret shares whose waiting period has started, except ``decision_ids``.
 
-    These proposals can then no longer be carried out. Return whether any period was ended.
-
-    A waiting period must not continue unnoticed after the old agents are back in the inventory.
+    Return whether any was newly cancelled. This keeps a waiting period from continuing unnoticed after the recovery
+    agents who hold those shares are back in the inventory.
     """
     closing_paths = set()
     for path in paging.walk_paths(vault, paths.retirement_wait("")):

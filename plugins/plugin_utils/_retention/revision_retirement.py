@@ -107,9 +107,10 @@ class RevisionRetirement:
         return sorted(names)
 
     def build_targets(self) -> list[Target]:
-        """Return each key's entry for the proposal to destroy obsolete key shares.
+        """List the archived keys for a proposal to destroy the secret shares of their old encrypted copies.
 
-        An entry has the digests of the key's obsolete encrypted copies, and of the shares of its new copy.
+        Each key was archived again after too many of its recovery agents were lost. Its entry has its ID and owner, the
+        digests of its old copies, and those of the shares of its new copy.
 
         The number of legal holds is given as 0. Holds do not apply, because the keys stay archived.
         """
@@ -138,10 +139,11 @@ class _OpenDecision:
 
 
 def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> list[RevisionRetirement]:
-    """Return the state of each proposal to destroy the secret shares of these obsolete copies of archived keys.
+    """Return the progress of the recovery agents' votes on destroying the secret shares of old copies of keys.
 
-    Each copy is assigned to the oldest open proposal that covers it. Copies without one are returned last, grouped by
-    their recovery agents and without a ``decision_id``.
+    ``archives`` are encrypted copies of keys that were archived again after too many agents were lost. ``roster`` has
+    the agents in the inventory. Each copy is assigned to the oldest open proposal that lists it. Copies without a
+    proposal are returned last, grouped by their agents and with a ``decision_id`` of None.
     """
     if not archives:
         return []
@@ -170,9 +172,10 @@ def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> l
 def _find_covering_decision(
     open_decisions: Iterable[_OpenDecision], archive: ObsoleteArchive, roster: Roster
 ) -> _OpenDecision | None:
-    """Return the first open proposal to destroy the shares of this obsolete copy of a key, or None.
+    """Return the first open proposal to destroy the secret shares of an old encrypted copy of a key, or None.
 
-    The proposal must also list a quorum of current agents' shares of the key's new copy.
+    The key was archived again. The proposal must also list enough shares of the new copy to recover it, held by
+    recovery agents who are in the inventory (``roster``).
     """
     for decision in open_decisions:
         if _covers(decision, archive, roster):
@@ -200,9 +203,10 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
 
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
-    """Return whether a proposal to destroy obsolete key shares applies to this obsolete copy of a key.
+    """Return whether a proposal to destroy secret shares applies to an old copy of a key that was archived again.
 
-    It must list that copy and, in each recovery group of the key's new copy, the shares of a quorum of current agents.
+    It must list that copy. For each recovery group of the new copy, it must also list the shares of a quorum of agents
+    who are in the inventory (``roster``).
     """
     named = decision.named_digests.get(archive.key_id, frozenset())
     if archive.sealed_key not in named:
@@ -270,7 +274,7 @@ def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
 
 
 def list_revisions(retirement: RevisionRetirement) -> list[Record]:
-    """Return the archive record revisions whose obsolete key shares are to be destroyed."""
+    """Return the archive records of the old encrypted copies of keys whose secret shares a proposal would destroy."""
     revisions: list[Record] = []
     for archive in retirement.archives:
         revisions.extend(archive.revisions)
@@ -278,9 +282,11 @@ def list_revisions(retirement: RevisionRetirement) -> list[Record]:
 
 
 def find_objects_to_destroy(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
-    """Return the vault paths of the obsolete key shares, and of the transfers between agents that have no others.
+    """Return the vault paths to delete in order to destroy the secret shares of old copies of archived keys.
 
-    A share is left out if any other archive record in ``all_revisions`` refers to it.
+    ``retirement`` names these copies. The paths are those of the shares, and of the messages that passed them between
+    recovery agents and contain no share that is still needed. A share is left out if any other archive record in
+    ``all_revisions`` refers to it.
     """
     retiring = list_revisions(retirement)
     numbers = {(revision.key_id, revision.number) for revision in retiring}

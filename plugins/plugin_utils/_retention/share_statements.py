@@ -41,12 +41,13 @@ class HandoverSummary:
 
 
 def read(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
-    """Summarize, by vault path, the signed transfers of key shares between agents that lack post-quantum encryption.
+    """Read the signed messages that passed secret shares to new recovery agents, and summarize each by vault path.
 
-    Shares of archive record revisions that are marked as retired are left out, because they are no longer needed.
+    A summary names the agents being replaced, and has the digests of the shares without post-quantum encryption. Shares
+    of old copies of a key that are marked as no longer needed are left out.
 
     Args:
-        with_layer: Whether to include statements whose shares all have the post-quantum layer.
+        with_layer: Whether to include messages in which all shares have post-quantum encryption.
     """
     statements = _read_all(vault, with_layer)
     revisions: set[tuple[str, int]] = set()
@@ -63,10 +64,10 @@ def read(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
 
 
 def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
-    """Return the vault paths of the signed transfers of key shares between agents that become unnecessary.
+    """Return the vault paths of the messages between recovery agents that can be destroyed along with old shares.
 
-    These contain shares of the archive record revisions in ``retiring``, whose shares are being destroyed, and
-    otherwise only shares of revisions that are already marked as retired.
+    ``retiring`` has the archive records whose secret shares are being destroyed. A message is returned if it contains
+    such a share, and its other shares are all marked as no longer needed.
     """
     retiring_revisions = {(revision.key_id, revision.number) for revision in retiring}
     other_revisions_by_path = {}
@@ -87,10 +88,13 @@ def _list_revisions(statement: HandoverSummary) -> set[tuple[str, int]]:
 
 
 def _read_all(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
-    """Summarize, by vault path, the signed transfers of key shares between agents, even of shares no longer needed.
+    """Read all signed messages that passed secret shares to new recovery agents, and summarize each by vault path.
+
+    A summary names the agents being replaced, and has the digests of the shares without post-quantum encryption. Shares
+    that are no longer needed are included.
 
     Args:
-        with_layer: Whether to include statements whose shares all have the post-quantum layer.
+        with_layer: Whether to include messages in which all shares have post-quantum encryption.
     """
     statements: dict[str, HandoverSummary] = {}
     for prefix in _PREFIXES:
@@ -119,12 +123,12 @@ def _summarize(handover: Handover) -> HandoverSummary:
 
 
 def iter_replaced_members(revision: Record, replaced_paths: Set[str]) -> Iterator[MemberRef]:
-    """Yield a reference to each recovery agent in an archive record whose key share was replaced.
+    """Yield the key ID, record version, group name and agent ID of each replaced secret share in an archive record.
 
-    A recovery group in which all shares were replaced gets a reference too, with an empty agent ID.
+    If all shares of a recovery group were replaced, a tuple with an empty agent ID is yielded for the group too.
 
     Args:
-        replaced_paths: The vault paths of the replaced shares.
+        replaced_paths: The vault paths of the shares that new recovery agents' shares have replaced.
     """
     for group in revision.groups:
         replaced = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) in replaced_paths]

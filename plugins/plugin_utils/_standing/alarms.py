@@ -31,7 +31,10 @@ _PAGE_SIZE = 200
 
 
 def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
-    """Return, by path, the vault objects that record evidence that archived keys sign; ``reasons`` is by key ID."""
+    """Build JSON notes that warn that archived encryption keys are also used to sign, and return them by vault path.
+
+    ``reasons`` has a description of the evidence, by key ID.
+    """
     objects = {}
     for key_id, reason in reasons.items():
         objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_MAX_REASON_LENGTH])
@@ -39,7 +42,10 @@ def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Store an alarm (evidence that an archived key signs) for each key ID without one; return whether any was new."""
+    """Store a note in the vault for each archived encryption key that appears to be used for signing too.
+
+    ``reasons`` describes the evidence, by key ID. Existing notes are kept. Return whether any note was new.
+    """
     objects = build_objects(reasons)
     existing = vault.exists(objects)
     new_objects = {path: content for path, content in objects.items() if path not in existing}
@@ -50,7 +56,10 @@ def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return, by key ID, the reason of each given key's first alarm: evidence that the archived key signs."""
+    """Return, by key ID, the stored evidence that these archived encryption keys are also used to sign.
+
+    Keys without such evidence are left out. The vault keeps only the first report for each key.
+    """
     key_ids_by_path = {paths.alarm(key_id): key_id for key_id in key_ids}
     reasons = {}
     for path, content in vault.read(key_ids_by_path).items():
@@ -61,9 +70,10 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Store the event log's alarms (evidence that archived keys sign) as vault objects; return whether any was new.
+    """Store the event log's reports that archived encryption keys are also used to sign as separate vault objects.
 
-    A marker object then shows readers that they need not search the log.
+    ``reasons`` has the reports by key ID. A marker is stored too, which tells readers that they need not search the
+    log. Return whether any report was new.
     """
     changed = add(vault, reasons)
     add(vault, {_COMPLETE_MARKER_ID: ""})
@@ -71,9 +81,10 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 
 def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
-    """Return, by key ID, the reason of each given key's alarm: evidence that the archived key signs.
+    """Return, by key ID, any recorded evidence that these archived encryption keys are also used to sign.
 
-    The event log is searched too, but only until the playbook ``agents`` has stored its alarms as vault objects.
+    The evidence is read from separate vault objects. The event log is searched too, unless a marker shows that all its
+    reports were copied to such objects.
     """
     stored = read(vault, [*key_ids, _COMPLETE_MARKER_ID])
     if _COMPLETE_MARKER_ID in stored:
@@ -89,17 +100,17 @@ def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
 
 
 def may_be_alarm(content: bytes) -> bool:
-    """Return, without parsing it, whether a stored event may have the outcome ``alarm``.
+    """Return, without parsing it, whether an event log entry may report a security alert (the outcome ``alarm``).
 
-    Any signed event may, because its payload is base64.
+    This is true for every signed entry, because its payload is base64 and cannot be searched.
     """
     return content.startswith(b'{"payload":') or b'"outcome":"alarm"' in content
 
 
 def read_all(vault: Vault) -> dict[str, str]:
-    """Return, by key ID, the reasons of all alarms: evidence that an archived key signs.
+    """Return, by key ID, all stored evidence that archived encryption keys are also used to sign.
 
-    On a vault server, this needs a credential with the permissions of an auditor or migrator.
+    On a vault server, the credential must have the role ``auditor`` or ``migrator``, which may list these objects.
     """
     alarm_paths = paging.walk_paths(vault, paths.alarm(""))
     key_ids = (path.rpartition("/")[2] for path in alarm_paths)
@@ -107,9 +118,9 @@ def read_all(vault: Vault) -> dict[str, str]:
 
 
 def find_in_events(events: Iterable[Event]) -> dict[str, str]:
-    """Return, by key ID, the reason of the first log event that reports evidence that an archived key signs.
+    """Return, by key ID, the first logged evidence that an archived encryption key is also used to sign.
 
-    Release 1.0.0 stored alarms only as events.
+    Release 1.0.0 stored such evidence only in the event log.
     """
     reasons: dict[str, str] = {}
     for event in events:

@@ -149,7 +149,10 @@ def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None =
 
 
 def is_kept_for_decryption(key: str, key_id: str) -> bool:
-    """Return whether a key's location contains its key ID, as for an old key that is kept to decrypt old data."""
+    """Return whether a key's path or URI (``key``) contains the first 16 digits of its ID.
+
+    A rotation gives such a name to an old key that it keeps for decrypting old data.
+    """
     return key_id[:16] in key
 
 
@@ -181,7 +184,10 @@ def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
 
 
 def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
-    """Record certificates as revoked; ``revokers`` has ``issuer`` or ``operator`` by certificate digest."""
+    """Record in the vault that certificates are revoked.
+
+    ``revokers`` says, by certificate digest, who reported the revocation: ``issuer`` (the CA) or ``operator``.
+    """
     objects = {
         paths.REVOKED + digest: notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
     }

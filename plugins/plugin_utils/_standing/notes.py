@@ -17,12 +17,15 @@ _PAGE_SIZE = 1000
 
 
 def dump(version: str, **members: str) -> bytes:
-    """Encode string members as a canonical JSON object, with the format ``version`` and the current time."""
+    """Encode the keyword arguments as a canonical JSON object, adding ``format`` (``version``) and the current time."""
     return canonical.dumps({"format": version, "created": times.format_time(times.now()), **members})
 
 
 def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str] | None:
-    """Parse a JSON object of the format ``version`` with these string members, or return None if it is invalid."""
+    """Parse a JSON object with string values, or return None if it is invalid.
+
+    Its field ``format`` must equal ``version``. Its other fields must be ``created`` and those named in ``members``.
+    """
     member_types = dict.fromkeys(("created", *members), str)
     try:
         return canonical.load_object(content, version, member_types)
@@ -31,7 +34,10 @@ def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str]
 
 
 def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str]) -> Iterator[dict[str, str]]:
-    """Yield the vault objects at these paths that are valid JSON of the format ``version`` with these members."""
+    """Read small JSON objects from these vault paths and yield them, skipping those that are missing or invalid.
+
+    An object's field ``format`` must equal ``version``, and it must have the string fields named in ``members``.
+    """
     for _path, content in paging.read_each(vault, paths, _PAGE_SIZE):
         note = load(content, version, members)
         if note:

@@ -26,7 +26,9 @@ _FORMAT = "keyops-write-off/1"
 
 
 def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None:
-    """Record that archived keys are given up as unrecoverable; an empty reason withdraws that statement.
+    """Record in the vault that an operator accepts that these archived keys can no longer be recovered.
+
+    Nothing is destroyed. An empty ``reason`` withdraws an earlier statement of this kind.
 
     Args:
         keys: The valid revisions of the archive records, by key ID.
@@ -36,7 +38,10 @@ def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None
 
 
 def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
-    """Return, by key ID, the operator's reason for each given key that is written off as unrecoverable."""
+    """Return, by key ID, the reason with which an operator has accepted that an archived key cannot be recovered.
+
+    ``keys`` has the archive records of the keys to look up, by key ID. Keys without such a statement are left out.
+    """
     try:
         notes_by_key_id = numbered.read(vault, partial(_build_path, keys), keys)
     except VaultForbidden:  # the server policies of the first release do not cover write-offs
@@ -53,12 +58,12 @@ def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
 
 
 def _encode_write_off(key_id: str, reason: str, _number: int) -> bytes:
-    """Encode the vault object that records a key as given up, with the operator's reason."""
+    """Encode as JSON an operator's statement that an archived key can no longer be recovered; ``_number`` is unused."""
     return notes.dump(_FORMAT, key_id=key_id, reason=reason)
 
 
 def _build_path(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
-    """Return the vault path of the nth statement that a key is given up as unrecoverable.
+    """Return the vault path of an operator's nth statement that an archived key can no longer be recovered.
 
     The path includes the digest of the key's latest archived copy, taken from its archive records in ``keys``.
     """

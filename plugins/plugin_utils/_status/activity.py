@@ -83,7 +83,8 @@ class Activity:
 def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
     """Read the log events that the status report needs, and possibly others. If key IDs are given, read all events.
 
-    It needs the events with one of ``ACTIONS``, such as recoveries, and those with evidence that an archived key signs.
+    The report needs those about recoveries, votes that were carried out, and copies of the archive for escrow agencies,
+    and those with evidence that an archived encryption key is used to sign.
     """
     return list(event_statement.parse_all(_walk_event_contents(vault, include_all=bool(key_ids))))
 
@@ -148,7 +149,10 @@ def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
 
 
 def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
-    """Return whether a recovery request's host is out of service or was rebuilt, or a banned key signed the request."""
+    """Return whether a signed key recovery request (``envelope``) can no longer be carried out because of its origin.
+
+    That is so if its host is compromised or retired, or was rebuilt since, or if a compromised key signed it.
+    """
     try:
         stored_requests.require_eligible_requester(vault, envelope)
     except (BannedRefused, HostRefused):
@@ -174,9 +178,10 @@ def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]
 
 
 def _find_deposits_without_receipt(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
-    """Find the current escrow groups that have not confirmed receiving the last copy of the archive made for them.
+    """Find the escrow agencies that have not confirmed receiving the last copy of the key archive made for them.
 
-    Return the time of that copy by group name.
+    Return the time of that copy by the name of the agency's recovery group. ``survey`` has the confirmations, and the
+    groups in the inventory; other groups are ignored.
     """
     last_deposits = {}
     for event in events:
@@ -204,10 +209,10 @@ def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
 
 
 def _list_remaining_keys(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
-    """Return the archived keys for which a recovery request or a proposal to the agents has yet to be carried out.
+    """Return the recoverability of those ``key_ids`` for which a recovery or another voted action is still to be done.
 
-    The key IDs in ``completed`` are omitted, as are keys that are destroyed, approved for destruction or given up as
-    unrecoverable.
+    ``survey`` has the recoverability of all archived keys. The IDs in ``completed`` are omitted, as are keys that are
+    destroyed or approved for destruction, or whose loss an operator has accepted.
     """
     remaining = []
     for key_id in key_ids:
@@ -328,9 +333,10 @@ class _ApprovalProgress:
         self._is_possible = True
 
     def count(self, revisions: Iterable[Record], poll: Poll) -> None:
-        """Count the approvals for one key, for which a quorum of any recovery group in these archive records suffices.
+        """Add the recovery agents' approvals for one key to the totals of who has approved and who must still approve.
 
-        The awaited agents are taken from the group that is closest to its quorum.
+        ``poll`` has the signed approvals, and ``revisions`` the key's archive records. A quorum of any recovery group
+        in them suffices, so the missing approvals are those of the group that is closest to its quorum.
         """
         groups = []
         for revision in revisions:

@@ -105,10 +105,10 @@ class Route:
 
     @property
     def risks(self) -> tuple[str, ...]:
-        """The risks to a recovery group's quorum.
+        """The reasons why a recovery group may soon be unable to recover a key.
 
-        ``NO_MARGIN`` means that no agent is spare. ``UNPROVEN`` means that too few agents have recently proven that
-        they can decrypt their key shares.
+        ``NO_MARGIN`` means that it cannot lose another agent. ``UNPROVEN`` means that too few agents have recently
+        proven that they can decrypt their secret shares.
         """
         risks = []
         if self.margin <= 0:
@@ -144,7 +144,7 @@ class Recoverability:
 
     @property
     def needs_attention(self) -> bool:
-        """Whether the key is unrecoverable although it was neither destroyed nor given up by an operator."""
+        """Whether the key is unrecoverable, although it was not destroyed and no operator has accepted its loss."""
         return not (self.is_recoverable or self.key.is_destroyed or self.is_written_off)
 
     @property
@@ -229,7 +229,7 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
 
 
 def _rank_route(route: Route) -> tuple[int, ...]:
-    """Return a sort key that is greatest for the most reliable way to recover a key."""
+    """Return a sort key that is greatest for the recovery group that can most reliably recover an archived key."""
     has_quorum = route.margin >= 0
     has_enough_shares = route.stored_share_count >= route.group.threshold
     return (
@@ -256,10 +256,14 @@ def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[R
 
 
 def _evaluate_deposit_state(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
-    """Return whether a key is current, outdated, unusable or absent in an escrow agency's copy of the archive.
+    """Return the state of one key in an escrow agency's copy of the key archive (``deposit``).
+
+    It is ``absent`` if the copy lacks the key, ``unusable`` if too few of the agency's current agents can decrypt it,
+    ``outdated`` if the key's archive record has changed since, and otherwise ``current``.
 
     Args:
-        routes: The ways in which the escrow group can recover the key, oldest revision first.
+        routes: The agency's recovery group in each version of the key's archive record, oldest first.
+        roster: The recovery agents in the inventory.
     """
     last_number = deposit.find_last_revision([route.revision for route in routes])
     deposited = [route for route in routes if route.revision.number <= last_number]

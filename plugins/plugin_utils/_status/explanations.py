@@ -115,9 +115,10 @@ def explain_handover(former: Iterable[str]) -> str:
 
 
 def explain_risk(route: Route, risk: str) -> str:
-    """Explain a risk to the recovery group that is best able to recover a key.
+    """Return a sentence for the user about why a recovery group (``route``) may soon be unable to recover a key.
 
-    Either it has no spare agent, or too few agents have recently proven that they can decrypt their key shares.
+    ``risk`` says which applies: the group cannot lose another agent, or too few agents have recently proven that they
+    can decrypt their secret shares.
     """
     group = route.group
     if risk == assessment.NO_MARGIN:

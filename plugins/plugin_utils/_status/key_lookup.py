@@ -144,8 +144,10 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
     The listed agents are those of the recovery group that is best able to recover it.
 
     Args:
+        assessed: The key, with the result of checking whether it can be recovered.
+        roster: The recovery agents in the inventory.
         hosts: All hosts in the inventory.
-        alarms: By key ID, the evidence that the key signs.
+        alarms: By key ID, any evidence that an archived encryption key is also used to sign.
     """
     key = assessed.key
     row: KeyRow = {

@@ -34,11 +34,15 @@ class _Step(NamedTuple):
 
 
 def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[NextStepRow]:
-    """Return the actions that the operator should take next. Upper-case values in their commands are placeholders.
+    """Return the actions that the operator of the key archive should take next, each with its text and any command.
+
+    Upper-case values in the commands are placeholders.
 
     Args:
+        survey: The recoverability of every archived key.
         inventory: The inventory sources, as ``-i`` takes them.
-        waiting: The IDs of the keys whose former quorum will be retired after a waiting period.
+        waiting: The IDs of the keys for which former recovery agents' secret shares will be destroyed after a waiting
+            period.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
@@ -93,7 +97,7 @@ def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
 
 
 def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
-    """Recommend an investigation if there is evidence that an archived key signs."""
+    """Yield advice to investigate if the status has evidence that an archived encryption key is also used to sign."""
     if status["alarms"]:
         yield _Step(
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
@@ -102,7 +106,7 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
-    """Recommend destroying the key shares of former agents who still form a quorum.
+    """Yield advice to destroy the secret shares of former recovery agents who together could still recover a key.
 
     A command is included only if that is possible now. ``waiting`` has the IDs of the keys whose old shares will be
     destroyed after a waiting period.
@@ -157,10 +161,11 @@ def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
 
 
 def _format_review_instruction(row: OpenRow, kind: str) -> str:
-    """Return the instruction to have the awaited agents review a recovery request or a proposal that they vote on.
+    """Return a sentence that tells the operator which recovery agents must still review a request or a proposal.
 
-    ``kind`` is "request" or "decision". Agents must get its authentication code from the requester, because any holder
-    of a credential can store a request.
+    ``row`` is its entry in the status report, and ``kind`` is "request" (to recover keys) or "decision" (a proposal,
+    such as to destroy keys). The sentence says that the agents must get a verification code from the requester, because
+    anyone with write access to the vault can store a request.
     """
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
     return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."

@@ -55,7 +55,8 @@ def confirm(
 ) -> dict[str, str]:
     """Confirm that keys to be removed from a host are recoverable; return their archived copies' digests by key ID.
 
-    The host passes the result to ``key_removal.authorize``.
+    The host needs these digests before it deletes the keys. ``recovery_groups`` lists the current recovery agents. If
+    ``vault`` is None, every key that needs an archived copy is refused.
 
     Raises:
         KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
@@ -122,9 +123,10 @@ def _find_stale_vault_error(vault: Vault) -> KeyopsError | None:
 
 
 def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
-    """Return which of the keys with a destruction marker in the vault really are destroyed, or approved for that.
+    """Return which of the key IDs that the vault marks as destroyed (``marked``) really are, or are approved for that.
 
-    All of them are returned if the credential may not read the agents' approvals.
+    Checking a mark needs the recovery agents' approvals. If the vault credential may not read them, all IDs are
+    returned.
     """
     try:
         destroyed = destroyed_archives.find(vault, marked)
@@ -157,7 +159,11 @@ class _RosterCache:
 
 
 def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
-    """Return an error if the archive of a key to be removed is destroyed, blocked or incomplete, or else None."""
+    """Return an error that forbids deleting a key from its host if its archived copy is unusable, or else None.
+
+    The copy is unusable if it is destroyed, missing or incomplete, or if its recovery is blocked because the key is
+    proven to sign.
+    """
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
         return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER_ADVICE}")

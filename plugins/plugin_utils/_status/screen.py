@@ -79,7 +79,10 @@ def list_sections(status: Status) -> list[Section]:
 
 
 def _format_key_counts(counts: KeyCounts) -> str:
-    """Return a line with the numbers of archived keys that are recoverable, at risk, given up or destroyed."""
+    """Return a line with the numbers of archived keys that are recoverable, at risk, unrecoverable or destroyed.
+
+    Unrecoverable keys whose loss an operator has accepted are counted separately.
+    """
     text = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
     for name in ("written_off", "destroyed"):
         if counts.get(name):
@@ -224,9 +227,10 @@ def _format_omitted_count(rows: Sized, shown: int) -> list[str]:
 
 
 def _format_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
-    """Format the first few entries of a count of keys by cause, one line each, and state how many are omitted.
+    """Format groups of keys that have the same problem or state as one line each, for the status report.
 
-    ``pattern`` may contain {keys} (the number of keys), {text} (the cause) and {examples} (some of the keys).
+    Only the first few groups are shown, followed by the number of omitted ones. ``pattern`` may contain {keys} (the
+    number of keys), {text} (the problem or state) and {examples} (the names of some keys).
     """
     lines = []
     for row in rows:
@@ -257,8 +261,8 @@ def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
     """Return a line that shows who has approved a recovery request or a proposal to the agents, and who is awaited.
 
     Args:
-        subject: The host of the request or the purpose of the decision, with a preposition.
-        held: The number of keys that were put on hold after the decision was created.
+        subject: A phrase for the line: "for <host>" for a recovery request, or "to <action>" for a proposal.
+        held: The number of keys that were put under a legal hold after the proposal was created.
     """
     if not row["possible"]:
         state = "cannot be completed"
@@ -304,7 +308,7 @@ def _format_deposit(row: DepositRow) -> str:
 
 
 def _format_drill(drill: DrillRow) -> str:
-    """Return a line with the date, host and duration of a recovery drill."""
+    """Return a line with the date, host and duration of a test recovery of an archived key."""
     minutes, seconds = divmod(drill["seconds"], 60)
     if minutes >= 60:
         duration = f"{minutes // 60} h {minutes % 60} min"

@@ -49,8 +49,8 @@ def read_status(
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
     Args:
-        survey: The assessment of every archived key.
-        events: At least the events whose action is in ``activity.ACTIONS``.
+        survey: The recoverability of every archived key.
+        events: The entries of the event log; at least those that ``activity.read_events`` returns.
         hosts: All hosts in the inventory.
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
     """
@@ -179,9 +179,10 @@ def _collect_holder_ids(assessed: Recoverability) -> set[str]:
 
 
 def _count_keys_by_state(archived: Sequence[Recoverability], total: int) -> KeyCounts:
-    """Count the keys that are recoverable, at risk, unrecoverable, given up or destroyed.
+    """Count the archived keys that are recoverable, at risk, unrecoverable or destroyed.
 
-    ``total`` includes the destroyed keys, which ``archived`` omits.
+    Unrecoverable keys whose loss an operator has accepted are counted separately, as ``written_off``. ``total``
+    includes the destroyed keys, which ``archived`` omits.
     """
     return {
         "recoverable": sum(item.is_recoverable for item in archived),
@@ -226,9 +227,10 @@ def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
 
 
 def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
-    """Yield the status report's entry for each escrow group for which a copy of the archive was made.
+    """Yield the status report's entry for each escrow agency for which a copy of the key archive was made.
 
-    This includes copies whose receipt the group has not confirmed.
+    An entry has the time of the last copy that the agency confirmed receiving, that of any unconfirmed copy, and the
+    numbers of keys that are up to date, outdated, unusable or absent in the confirmed copy.
     """
     received = {deposit.group: deposit.created for deposit in survey.deposits}
     for group in sorted(received.keys() | activity.unreceipted.keys()):

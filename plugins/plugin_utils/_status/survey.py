@@ -84,7 +84,11 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
 
 
 def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:
-    """Return the keys, with ``new_host`` set where the recorded host is unknown but one of ``hosts`` has the key."""
+    """Return the archived keys, with ``new_host`` set for those whose host appears to have been renamed.
+
+    That is so if the host in a key's archive record is not among the inventory's ``hosts``, but the vault lists the key
+    for one of them.
+    """
     locations_by_host = location_notes.find_expected_by_host(vault, hosts)
     host_by_key_id = {}
     for host in sorted(hosts):
@@ -101,7 +105,10 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
 
 
 def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
-    """Return the old archived copies whose recovery group has lost its quorum, for keys that were archived again."""
+    """Return the old encrypted copies of keys that were archived again after too many recovery agents were lost.
+
+    ``survey`` has the recoverability of all keys in the vault.
+    """
     rearchived = {}
     for key_id, assessed in survey.keys.items():
         revisions = assessed.key.revisions
@@ -123,7 +130,8 @@ class _ArchiveReader:
     def __init__(self, vault: Vault) -> None:
         """Prepare to read all archive records, by listing the keys that may have a special state.
 
-        These states are a block on recovery, a legal hold, destruction, and being given up as unrecoverable.
+        These states are a block on recovery, a legal hold, destruction, and an operator's acceptance that the key
+        cannot be recovered.
         """
         self._vault = vault
         self._filter_frozen = self._build_key_filter("freezes/")
@@ -156,9 +164,10 @@ class _ArchiveReader:
     def _collect_problems(
         self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]
     ) -> None:
-        """Remember the objects among a key's archive records that are invalid, or that readers never reach.
+        """Add a key's invalid archive records to ``self.invalid``, and its misplaced ones to ``self.hidden``.
 
-        ``series`` has the records or errors that were read in sequence, and ``names`` all listed record objects.
+        Records are numbered and read in sequence, so one with another name, or after a gap, is never read. ``series``
+        has the records or errors that were read, and ``names`` all record names that the vault lists for the key.
         """
         if len(key.revisions) < len(names):
             self.invalid += [item for item in series if not isinstance(item, Record)]
@@ -167,8 +176,8 @@ class _ArchiveReader:
     def _read_key_states(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
         """Yield the state of each archived key, given its archive records or their errors by key ID.
 
-        The state has the valid records, the missing vault objects, any block on recovery, the legal holds, and whether
-        the key is destroyed or given up as unrecoverable.
+        The state has the valid records, the missing vault objects, any block on recovery, the legal holds, whether the
+        key is destroyed, and whether an operator has accepted that it cannot be recovered.
         """
         revisions = {}
         parts = {}
@@ -209,10 +218,11 @@ class _ArchiveReader:
             return {}  # a server with the policies of an earlier release has no holds
 
     def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
-        """Return which of these paths of encrypted keys and shares exist and, in an SQLite vault, match their digests.
+        """Return which of these vault paths of encrypted keys and secret shares exist and are not known to be damaged.
 
-        A file does not detect damage by itself, and a server does not let an auditor read ciphertext. A share with
-        post-quantum encryption can be verified only by its agent.
+        Contents are compared with their digests only in an SQLite vault, because a file does not detect damage by
+        itself, and a vault server does not let an auditor read ciphertext. A share with post-quantum encryption is
+        never compared, because only the recovery agent who holds it can verify it.
         """
         if not self._vault.address.startswith("sqlite "):
             return stored_shares.find(self._vault, parts)

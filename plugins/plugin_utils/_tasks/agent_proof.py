@@ -190,9 +190,10 @@ class _Sample:
                 self._newest[kind] = revision
 
     def list_revisions(self) -> list[Record]:
-        """Return the sampled archive records: the latest for file and token keys, then random ones.
+        """Return the archive records on which a recovery agent's ability to decrypt their secret shares is tested.
 
-        There are at most as many as the sample size.
+        First come the newest record of a key from a file and that of a key from a token, then random ones. There are at
+        most as many as the sample size.
         """
         shuffled = secrets.SystemRandom().sample(self._drawn, len(self._drawn))
         distinct = list(dict.fromkeys([*self._newest.values(), *shuffled]))

@@ -28,7 +28,9 @@ _STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 
 @pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Report which archived keys are recoverable and what to do next, or describe the keys that match ``find``.
+    """Report which archived keys are recoverable and what to do next, or describe the keys that a search finds.
+
+    The task's option ``find`` has the search text, and ``dest`` the path of a JSON file for the report.
 
     Raises:
         OptionError: There are archived keys but no recovery groups, or ``dest`` exists and is not a status file.

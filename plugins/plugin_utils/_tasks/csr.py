@@ -26,11 +26,12 @@ def run(
     predicted: HostReply[None, protocol.Row] | None = None,
     confirmed: Mapping[str, str] | None = None,
 ) -> TaskResult:
-    """Check the CSRs against the policy, have the host write them, and return the task's result.
+    """Check the requested CSRs against any configured key policy, have the host write them, and return the result.
 
     Args:
-        predicted: The reply that the host has just given in check mode, if any.
-        confirmed: By key ID, the digests of the sealed keys that this task has just stored.
+        predicted: The host's reply if the module has just run in check mode, so that it need not run that way again.
+        confirmed: By key ID, the digests of the encrypted copies of keys that this task has just archived. These need
+            not be looked up in the vault.
     """
     warnings: list[str] = []
     if task.policy is not None:
@@ -91,7 +92,7 @@ def _write_csrs(
 
 
 def _describe_missing_archive(key: protocol.UnconfirmedKey) -> str:
-    """Return the message for a key that has an archive receipt on the host, but no usable archive in the vault."""
+    """Return the error message for a key that its host records as archived, but that the vault cannot recover."""
     return (
         f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "
         "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "

@@ -188,7 +188,11 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
 
 
 def _format_event_detail(request_id: str, summary_digest: str) -> str:
-    """Format the start of the event log text for a data recovery, which ``_find_summary_in_log`` parses."""
+    """Return the start of the event log text that records a decryption of data with recovered keys.
+
+    It has the ID of the key recovery request and the digest of the signed report of the decrypted data.
+    ``_find_summary_in_log`` parses it.
+    """
     return f"request {request_id}: summary {summary_digest}"
 
 

@@ -206,12 +206,13 @@ def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, c
 
 
 def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions) -> Counter[str]:
-    """Count, by agent name, the keys whose obsolete archived copy has a share of that agent that is to be destroyed.
+    """Count, by recovery agent's name, the keys for which a proposal would destroy that agent's old secret share.
 
-    ``page`` has the keys that the proposal lists, and ``valid`` all valid revisions of their archive records.
+    These shares belong to old encrypted copies of keys that were archived again. ``page`` has the keys that the
+    proposal lists, and ``valid`` all valid versions of their archive records.
 
     Raises:
-        RecordMismatch: The decision lists something that is neither a sealed key nor a share of its key.
+        RecordMismatch: The proposal lists something that is neither an encrypted copy nor a share of its key.
     """
     key_counts: Counter[str] = Counter()
     for target in page:
@@ -272,8 +273,9 @@ def _check_layers(
     Only the shares in the ``current`` archive records that the proposal lists in ``listed_digests`` are tested.
 
     Raises:
-        HostFailed: A layer cannot be decrypted.
-        ObjectNotFound: The purpose is ``protect``, and the vault lacks one of these shares with its layer.
+        HostFailed: The agent cannot remove the post-quantum encryption from a share.
+        ObjectNotFound: The proposal is to destroy the copies without post-quantum encryption (``purpose`` is
+            ``protect``), and the vault has no copy of a share with it.
     """
     agents = list(_list_agents(current))
     own_ids = {agent.agent_id for _key_id, agent in agents if agent.name == task.params["agent"]}
