@@ -71,9 +71,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference i
 def agent_keys(
     purposes: Sequence[Mapping[str, Any]], agent: str, folder: str, secrets: Mapping[str, Any]
 ) -> list[dict[str, Any]]:
-    """Return an entry for the inventory variable ``keyops_keys`` for each key of a recovery agent, with CSR options.
+    """Return the options to generate each key of a recovery agent and its CSR, as inventory key entries.
 
-    An agent's own keys are not archived: an agent who loses them is replaced.
+    A recovery agent is a person who holds secret shares of archived keys. An agent's own keys are not archived: an
+    agent who loses them is replaced.
 
     Args:
         purposes: The ``name``, ``key``, ``usage`` and ``algorithm`` of each key.

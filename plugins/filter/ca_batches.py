@@ -51,10 +51,11 @@ from typing import Any
 
 
 def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
-    """Return, for each CA that this host needs, the host that submits all CSRs to it (the leader).
+    """Choose, for each CA that ``host`` has a pending CSR for, one of ``hosts`` to submit all their CSRs to that CA.
 
-    The leader is the first host with a CSR for that CA. Only its own result has the CSRs, so only the leader reads
-    the variables of all hosts.
+    Each entry has that host (``leader``), one ``certificate`` path of ``host``, and the CSRs to submit (``requests``).
+    The leader is the first host with a CSR for that CA. Only its own result has the CSRs, so only the leader reads the
+    variables of all hosts.
     """
     peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the play's batch
     rows_by_batch = {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}

@@ -58,7 +58,8 @@ def delivered_keys(
 ) -> list[dict[str, object]]:
     """Return the option ``keys`` with which the module private_key deletes each exported key from the host.
 
-    A signing key that key_export has put into a token, and read back, may be deleted although it is not archived.
+    A signing key that the module key_export has copied to a PKCS#11 token and read back is marked as safe to delete,
+    although the key archive has no copy of it.
 
     Args:
         exports: The key exports, like the inventory variable ``keyops_exports``.

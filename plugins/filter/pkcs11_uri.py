@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ur
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:
-    """Return the parts of a PKCS#11 URI.
+    """Parse a PKCS#11 URI, and return its decoded attributes by name, with None for those that it lacks.
 
     Raises:
         AnsibleFilterError: The URI is one that the modules would refuse. The message does not quote it.

@@ -100,9 +100,10 @@ def _build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict
 
 
 def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
-    """Return the paths that may hold certificates and CSRs of a key to be deleted, which show how it was used.
+    """Return the paths at which certificates and CSRs of an old key may be stored after a key rotation.
 
-    ``old`` describes that key, and ``item`` is the inventory entry from whose paths the result is derived.
+    These files show how the key was used, which is checked before it is deleted. ``old`` has the old key's location and
+    ID. ``item`` is the current key's inventory entry, from whose paths the result is derived.
     """
     request = item.get("request")
     files: rotation_files.RotationPaths = {

@@ -117,9 +117,10 @@ def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any
 
 
 def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Iterator[_Outcome]:
-    """Yield what the task that registered the variable ``name`` did: its failure, and lost, refused or changed keys.
+    """Yield run summary entries for a task's failure, and for each key that it found missing, refused or changed.
 
-    ``verb`` is the word that reports a change, such as "archived". By default, each key's own ``action`` is used.
+    ``name`` is the task's registered result in the host's ``variables``. ``verb`` is the word that reports a change,
+    such as "archived". By default, the ``action`` in each key's result is used.
     """
     yield from _read_failure(variables, name)
     for row in _list_rows(variables, name):
@@ -141,7 +142,7 @@ def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
-    """Yield the outcomes of generating, archiving and certifying a host's keys."""
+    """Yield run summary entries on generating, archiving and certifying keys, from a host's registered results."""
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
@@ -153,10 +154,10 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
 
 
 def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
-    """Return the locations of the keys that received a certificate in this run.
+    """Return the paths or URIs of the keys that received a certificate in this playbook run.
 
-    ``name`` is the registered result of the module provisioned_keys. Keys that it left waiting for a CA count if the
-    role certify has certified them since.
+    ``name`` is the variable, among the host's ``variables``, with the result of the module provisioned_keys. Keys whose
+    CSR was still pending in that result count if the role certify has obtained their certificates since.
     """
     result = variables.get(name, {}).get("certified", {})
     waiting = {row["key"] for row in result.get("waiting", ())}
@@ -191,7 +192,10 @@ def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Ou
 
 
 def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
-    """Yield the outcomes of exporting a host's keys to their owners and removing them."""
+    """Yield run summary entries on exporting keys to their owners and deleting the host's copies.
+
+    They are read from the task results that are registered in the host's ``variables``.
+    """
     yield from _read_failure(variables, "__keyops_delivered")
     for row in _list_rows(variables, "__keyops_delivered"):
         if row["changed"]:

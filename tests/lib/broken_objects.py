@@ -41,7 +41,7 @@ def encode_json(value: object) -> bytes:
 
 
 def corrupt_object(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
-    """Yield corrupted variants of a vault object, each as a description of the defect and the content.
+    """Yield corrupted variants of an object stored in the key archive, each as (description of the defect, bytes).
 
     Args:
         folder: The directory for the keys of the certificates that openssl creates.

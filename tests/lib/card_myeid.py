@@ -30,7 +30,7 @@ CURVES = {256: ec.SECP256R1(), 384: ec.SECP384R1(), 521: ec.SECP521R1()}
 
 
 def build_directory(access: bytes) -> dict:
-    """Return a new dedicated file (a directory on the card) with these access conditions."""
+    """Return a new directory for the emulated smart card; ``access`` encodes which PIN each operation on it needs."""
     return {"type": DIRECTORY, "size": 0, "access": access, "more": b"\0\0", "data": b"", "key": None}
 
 
@@ -40,18 +40,21 @@ class MyEid(Card):
     ATR = bytes.fromhex("3bf51800008131fe454d794549449a")
 
     def make_new(self) -> dict:
-        """Return the persistent state of a new MyEID card: two empty directories, no PINs, and not activated."""
+        """Return the stored state of a new emulated smart card: two empty directories, no PINs, and no PIN checks."""
         return self._initialise(bytes.fromhex("ffff000fff000fff"))
 
     def reset(self) -> None:
-        """Simulate a power cycle: select the master file, and forget verified PINs and the selected key."""
+        """Simulate a smart card's power cycle: go to its root directory, and forget PIN logins and the selected key."""
         self._current: tuple[int, ...] = MASTER
         self._verified: set[int] = set()
         self._environment: dict[int, bytes] = {}
 
     @staticmethod
     def _initialise(data: bytes) -> dict:
-        """Return the content of an empty card, with the access conditions in the initialisation data."""
+        """Return the stored state of an empty emulated smart card, which has two directories and no PINs.
+
+        Bytes 2 to 7 of ``data`` encode which PIN each operation on these directories needs.
+        """
         return {
             "files": {MASTER: build_directory(data[2:5]), APPLICATION: build_directory(data[5:8])},
             "pins": {},
@@ -59,21 +62,28 @@ class MyEid(Card):
         }
 
     def _allow(self, nibble: int) -> None:
-        """Refuse the command unless the PIN with the number ``nibble`` is verified; 0 means that none is needed."""
+        """Refuse the current smart card command unless the PIN with the number ``nibble`` has been entered.
+
+        No PIN is needed if ``nibble`` is 0, or while the card is still being set up.
+        """
         if self.content["active"] and nibble and nibble not in self._verified:
             raise Refused("6982")
 
     def _file(self) -> dict:
-        """Return the selected file."""
+        """Return the file or directory of the emulated smart card that the client has made the current one."""
         file: dict = self.content["files"][self._current]
         return file
 
     def _folder(self) -> tuple[int, ...]:
-        """Return the path of the selected directory, or of the directory that contains the selected file."""
+        """Return the emulated smart card's current directory, as the numeric file IDs on the path from its root."""
         return self._current if self._file()["type"] == DIRECTORY else self._current[:-1]
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle SELECT, and return the file control information unless P2 declines it."""
+        """Make a file or directory of the emulated smart card the current one, and return its encoded metadata.
+
+        ``body`` names the file, and ``p1`` tells in which form, such as an absolute or a relative path. If ``p2`` is
+        0x0C, the result is empty.
+        """
         self._current = self._find(p1, body)
         if p2 == 0x0C:
             return b""
@@ -89,7 +99,11 @@ class MyEid(Card):
         return write_tlv(0x6F, information)
 
     def _find(self, p1: int, body: bytes) -> tuple[int, ...]:
-        """Return the path of the file that a SELECT command refers to."""
+        """Look up a file on the emulated smart card, and return the numeric file IDs on its path from the root.
+
+        ``p1`` tells how to read ``body``: 4 as an application's name, 8 as an absolute path, and 9 as a relative path.
+        3 selects the parent directory. Other values look in the current directory and then in its parent.
+        """
         if p1 == 4:
             if body != AID:
                 raise Refused("6a82")
@@ -114,7 +128,10 @@ class MyEid(Card):
         raise Refused("6a82")
 
     def do_e0(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle CREATE FILE."""
+        """Create a file in the emulated smart card's current directory, and make it the current file.
+
+        ``body`` encodes the file's ID, type, size and permissions. ``p1`` and ``p2`` are unused.
+        """
         parameters = read_tlvs(body[2:])
         directory = self._folder()
         self._allow(self.content["files"][directory]["access"][0] >> 4)
@@ -137,7 +154,7 @@ class MyEid(Card):
         self._current = path
 
     def do_e4(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle DELETE FILE, which also deletes the files in a directory."""
+        """Delete the emulated smart card's current file, or directory with its content. The arguments are unused."""
         self._allow(self._file()["access"][1] >> 4)
         deleted = self._current
         self._current = self._current[:-1]
@@ -145,7 +162,7 @@ class MyEid(Card):
         self.content["files"] = {path: file for path, file in files.items() if path[: len(deleted)] != deleted}
 
     def do_b0(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle READ BINARY."""
+        """Return up to 256 bytes of the emulated smart card's current file, from the offset ``p1 * 256 + p2``."""
         file = self._file()
         start = p1 << 8 | p2
         if file["type"] != DATA:
@@ -156,7 +173,7 @@ class MyEid(Card):
         return bytes(file["data"][start : start + 256])
 
     def do_d6(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle UPDATE BINARY."""
+        """Write ``body`` into the emulated smart card's current file, at the offset ``p1 * 256 + p2``."""
         file = self._file()
         start = p1 << 8 | p2
         self._allow(file["access"][0] & 15)
@@ -165,16 +182,16 @@ class MyEid(Card):
         file["data"] = file["data"][:start] + body + file["data"][start + len(body) :]
 
     def do_0e(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle ERASE BINARY."""
+        """Fill the emulated smart card's current file with zeros, from the offset ``p1 * 256 + p2`` to its end."""
         start = p1 << 8 | p2
         self.do_d6(p1, p2, bytes(len(self._file()["data"]) - start))
 
     def do_84(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GET CHALLENGE."""
+        """Return eight random bytes, as a smart card does when asked for a challenge. The arguments are unused."""
         return secrets.token_bytes(8)
 
     def do_44(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle ACTIVATE, after which the access conditions apply."""
+        """End the emulated smart card's setup, so that it enforces PINs from now on. The arguments are unused."""
         self.content["active"] = True
 
     def _check_pin(self, number: int, pin: bytes, index: int = 0) -> None:
@@ -190,7 +207,10 @@ class MyEid(Card):
         record["tries"][index] = record["most"][index]
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle VERIFY. Without data, only report whether the PIN is verified."""
+        """Log in to the emulated smart card with the PIN in ``body``; the low four bits of ``p2`` select which PIN.
+
+        A wrong PIN raises Refused. An empty ``body`` only tests the login, and raises Refused if there is none.
+        """
         number = p2 & 15
         if body:
             self._verified.discard(number)
@@ -201,23 +221,33 @@ class MyEid(Card):
             raise Refused(f"63c{pins[number]['tries'][0]:x}" if number in pins else "6a88")
 
     def do_24(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle CHANGE REFERENCE DATA, which changes a PIN."""
+        """Change a PIN of the emulated smart card; the low four bits of ``p2`` select which one.
+
+        ``body`` has the old PIN and then the new one, in eight bytes each.
+        """
         self._check_pin(p2 & 15, body[:8])
         self.content["pins"][p2 & 15]["pins"][0] = body[8:16]
 
     def do_2c(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle RESET RETRY COUNTER, which sets a new PIN after verifying the PUK."""
+        """Unblock a PIN of the emulated smart card and set its value; the low four bits of ``p2`` select which PIN.
+
+        ``body`` has the unblocking code (PUK) and then the new PIN, in eight bytes each.
+        """
         self._check_pin(p2 & 15, body[:8], 1)
         record = self.content["pins"][p2 & 15]
         record["pins"][0] = body[8:16]
         record["tries"][0] = record["most"][0]
 
     def do_2e(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle the card's logout command (instruction 0x2E): forget all verified PINs."""
+        """Log out of the emulated smart card, so that all PINs must be entered again. The arguments are unused."""
         self._verified.clear()
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle PUT DATA: initialise the card, set a PIN, or import a component of an RSA key."""
+        """Store the setup data ``body`` on the emulated smart card, in the way that ``p2`` selects.
+
+        0xE0 erases and initialises the card, 1 to 14 set the PIN with that number, and 0x80 to 0x87 import one
+        component of an RSA key, such as a prime.
+        """
         if p2 == 0xE0:
             self._allow(self.content["files"][MASTER]["access"][1] >> 4)
             self.content = self._initialise(body)
@@ -252,7 +282,11 @@ class MyEid(Card):
             file["key"] = serialize_key(rsa.RSAPrivateNumbers(p, q, d, *crt_values, public_numbers).private_key())
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GET DATA: return the version, the capabilities, or a component of the selected public key."""
+        """Return the information about the emulated smart card or its current key that ``p2`` selects.
+
+        0xA0 is the card's version, and 0xAA its capabilities. 1 is the RSA modulus, 2 the RSA public exponent, and 0x86
+        the EC public point.
+        """
         if p2 == 0xA0:
             return bytes([0, 0, 0, 0, 0, 4, 5, 5, *range(10), 0, 0])
         if p2 == 0xAA:
@@ -267,7 +301,10 @@ class MyEid(Card):
         raise Refused("6a88")
 
     def do_46(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle GENERATE ASYMMETRIC KEY PAIR."""
+        """Generate an RSA or EC key in the emulated smart card's current file, whose metadata gives type and size.
+
+        The arguments are unused.
+        """
         file = self._file()
         self._allow(file["access"][1] & 15)
         if file["type"] == RSA_KEY:
@@ -278,11 +315,14 @@ class MyEid(Card):
             raise Refused("6a80")
 
     def do_22(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle MANAGE SECURITY ENVIRONMENT, which selects the key for the next operation."""
+        """Remember the key and algorithm that ``body`` names for the emulated smart card's next operations."""
         self._environment = read_tlvs(body)
 
     def _use_key(self) -> tuple[Any, int]:
-        """Check access to the key that MANAGE SECURITY ENVIRONMENT selected; return it and the algorithm reference."""
+        """Return the private key and the algorithm's code that the client has chosen on the emulated smart card.
+
+        Raise Refused if the key does not exist, or if the PIN that protects it has not been entered.
+        """
         path = self._folder() + struct.unpack(">H", self._environment[0x81])
         file = self.content["files"].get(path)
         if file is None:
@@ -293,7 +333,10 @@ class MyEid(Card):
         return load_key(file["key"]), self._environment.get(0x80, b"\0")[0]
 
     def do_2a(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle PERFORM SECURITY OPERATION: sign or decrypt."""
+        """Sign or decrypt ``body`` with the previously chosen key of the emulated smart card, and return the result.
+
+        ``(p1, p2)`` is (0x9E, 0x9A) to sign, and (0x80, 0x86) to decrypt.
+        """
         key, algorithm = self._use_key()
         padded = algorithm & 2
         if (p1, p2) == (0x9E, 0x9A):
@@ -305,7 +348,7 @@ class MyEid(Card):
         raise Refused("6a86")
 
     def do_86(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GENERAL AUTHENTICATE: compute an ECDH shared secret."""
+        """Return the ECDH secret of the emulated smart card's chosen key and the peer's public point in ``body``."""
         key, _algorithm = self._use_key()
         template = read_tlvs(read_tlvs(body)[0x7C])
         return card_reader.compute_ecdh(key, template[0x85])

@@ -39,7 +39,7 @@ ADMIN = "admin"
 
 
 def _encode_supported_algorithms() -> bytes:
-    """Return the OpenPGP data object "algorithm information", which lists the algorithms for each of the three keys."""
+    """Return the algorithms that the emulated OpenPGP card supports for each of its three keys, encoded in BER-TLV."""
     encoded = b""
     for tag, supported in SUPPORTED_ALGORITHMS.items():
         for attributes in supported:
@@ -69,17 +69,20 @@ class OpenPgp(Card):
         self._certificate = 0
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle the APDU SELECT, which succeeds only for the ID of the OpenPGP application."""
+        """Answer a client's request to open an application on the emulated smart card: return the application's ID.
+
+        Raise Refused unless ``p1`` is 4 (lookup by ID) and ``body`` is a prefix of the OpenPGP application's ID.
+        """
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x6F, write_tlv(0x4F, AID))
 
     def do_a5(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle SELECT DATA, which selects one of the three certificates."""
+        """Choose, by the index ``p1``, which of the emulated card's three certificates is read or written next."""
         self._certificate = p1
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle the APDU GET DATA: return the data object whose tag is in P1 and P2."""
+        """Return the emulated OpenPGP card's data item, such as a certificate, with the number ``p1 * 256 + p2``."""
         tag = p1 << 8 | p2
         data = self.content["data"]
         if tag == 0x7F21:
@@ -100,7 +103,7 @@ class OpenPgp(Card):
         return bytes(data[tag])
 
     def _describe(self) -> bytes:
-        """Return the data object "application related data"."""
+        """Return the emulated OpenPGP card's ID, key algorithms, key fingerprints and PIN status in BER-TLV."""
         data = self.content["data"]
         tries = self.content["tries"]
         status = data[0xC4][:4] + bytes([tries[USER], 0, tries[ADMIN]])
@@ -113,7 +116,10 @@ class OpenPgp(Card):
         return write_tlv(0x73, write_tlv(0x4F, AID) + write_tlv(0x5F52, HISTORICAL_BYTES) + lengths + inner)
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle the APDU PUT DATA: store a data object. Changing the algorithm of a key slot deletes its key."""
+        """Store ``body`` as the emulated OpenPGP card's data item with the number ``p1 * 256 + p2``.
+
+        This needs the admin PIN. Changing the item that sets a key's algorithm deletes that key.
+        """
         tag = p1 << 8 | p2
         self._require(0x83)
         roles = {algorithm: role for role, algorithm in ALGORITHM_TAGS.items()}
@@ -125,7 +131,11 @@ class OpenPgp(Card):
             self.content["data"][tag] = body
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle VERIFY. P2 is 0x81 for signing, 0x82 for other user operations, 0x83 for admin; P1 0xFF logs out."""
+        """Log in to the emulated OpenPGP card with the PIN in ``body``, or log out if ``p1`` is 0xFF.
+
+        ``p2`` is 0x81 for signing, 0x82 for other user operations, and 0x83 for administration. A wrong PIN raises
+        Refused. An empty ``body`` only tests the login, and raises Refused if there is none.
+        """
         if p1 == 0xFF:
             self._verified.discard(p2)
             return
@@ -144,12 +154,18 @@ class OpenPgp(Card):
         self._verified.add(p2)
 
     def _require(self, number: int) -> None:
-        """Refuse the command unless the PIN with this reference number is verified."""
+        """Refuse the current smart card command unless the client has entered the PIN for the purpose ``number``.
+
+        The purposes are 0x81 for signing, 0x82 for other user operations, and 0x83 for administration.
+        """
         if number not in self._verified:
             raise Refused("6982")
 
     def do_47(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GENERATE ASYMMETRIC KEY PAIR: return the public key of a new or an existing key pair."""
+        """Return an encoded public key of the emulated OpenPGP card; if ``p1`` is 0x80, generate a new key pair first.
+
+        The first byte of ``body`` selects the signing, decryption or authentication key.
+        """
         role = body[0]
         if p1 == 0x80:
             self._require(0x83)
@@ -170,7 +186,10 @@ class OpenPgp(Card):
         return write_tlv(0x7F49, write_tlv(0x81, modulus) + write_tlv(0x82, b"\x01\0\x01"))
 
     def do_2a(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle PERFORM SECURITY OPERATION: sign, decrypt, or compute an ECDH shared secret."""
+        """Sign, decrypt or derive an ECDH secret from ``body`` on the emulated OpenPGP card, and return the result.
+
+        ``(p1, p2)`` is (0x9E, 0x9A) to sign, and (0x80, 0x86) to decrypt with RSA or to derive with an EC key.
+        """
         if (p1, p2) == (0x9E, 0x9A):
             self._require(0x81)
             return self._sign(SIGN, body)
@@ -185,7 +204,7 @@ class OpenPgp(Card):
         return card_reader.compute_ecdh(key, peer_key[0x86])
 
     def do_88(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle INTERNAL AUTHENTICATE: sign with the authentication key."""
+        """Return the signature of ``body`` by the emulated OpenPGP card's authentication key; needs the user PIN."""
         self._require(0x82)
         return self._sign(AUTHENTICATE, body)
 

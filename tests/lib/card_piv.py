@@ -76,13 +76,16 @@ class Piv(Card):
         self._fresh = False  # whether no key has been used since the PIN was verified
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle the APDU SELECT, which succeeds only for the ID of the PIV application."""
+        """Answer a client's request to open an application on the emulated smart card: return the application's ID.
+
+        Raise Refused unless ``p1`` is 4 (lookup by ID) and ``body`` is a prefix of the PIV application's ID.
+        """
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x61, write_tlv(0x4F, AID[5:]) + write_tlv(0x79, write_tlv(0x4F, AID[:5])))
 
     def do_cb(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle the APDU GET DATA: return the PIV data object whose tag is in ``body``."""
+        """Return the emulated PIV card's data item, such as a certificate, whose number is encoded in ``body``."""
         tag = int.from_bytes(read_tlvs(body)[0x5C], "big")
         if tag == 0x7E:
             return DISCOVERY
@@ -91,7 +94,11 @@ class Piv(Card):
         return write_tlv(0x53, self.content["data"][tag])
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """Handle VERIFY. P1 0xFF logs out; without data, only report whether the PIN is verified."""
+        """Log in to the emulated PIV smart card with the PIN in ``body``, or log out if ``p1`` is 0xFF.
+
+        ``p2`` must be 0x80, the number of the user PIN. A wrong PIN raises Refused. An empty ``body`` only tests the
+        login, and raises Refused if there is none.
+        """
         if p2 != 0x80:
             raise Refused("6a88")
         if p1 == 0xFF:
@@ -112,11 +119,15 @@ class Piv(Card):
         self._fresh = True
 
     def do_fd(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Return a YubiKey firmware version, which Yubico's library requests."""
+        """Return a fixed YubiKey firmware version, which Yubico's library asks a card for. The arguments are unused."""
         return bytes([4, 3, 5])
 
     def do_87(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle GENERAL AUTHENTICATE: sign, decrypt, or compute an ECDH shared secret."""
+        """Use the emulated PIV card's private key number ``p2`` on the input in ``body``; return the encoded result.
+
+        An RSA key signs or decrypts without padding. An EC key derives an ECDH secret if the input is a public point,
+        and otherwise signs it.
+        """
         key = load_key(self.content["keys"].get(p2))
         if not self._verified or (p2 == SIGNATURE and not self._fresh):
             raise Refused("6982")

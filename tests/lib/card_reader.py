@@ -76,7 +76,7 @@ def serialize_key(key: Any) -> bytes:
 
 
 def load_key(stored: bytes | None) -> Any:
-    """Load a private key that a card has stored, or refuse the command if there is none."""
+    """Load a private key that an emulated smart card stores as PKCS#8 DER; raise Refused if there is none."""
     if not stored:
         raise Refused("6985")
     return load_der_private_key(stored, None)
@@ -170,7 +170,7 @@ class Card(abc.ABC):
         return pull.exists() and int(pull.read_text()) <= 0
 
     def answer(self, command: bytes) -> bytes:
-        """Process a command APDU and return the response APDU."""
+        """Execute an encoded ISO 7816-4 command on the emulated smart card; return its output and status bytes."""
         body = _read_body(command)
         if command[0] & 0x10:  # command chaining: more data follows
             self._chained += body
@@ -198,19 +198,19 @@ class Card(abc.ABC):
         return bytes(result) + bytes.fromhex(status)
 
     def do_c0(self, p1: int, p2: int, body: bytes) -> bytes:
-        """Handle the APDU GET RESPONSE: return the data that did not fit into the previous response."""
+        """Return the output that did not fit into the smart card's previous response. The arguments are unused."""
         left = self._left
         self._left = b""
         return left
 
 
 def _has_extended_length(command: bytes) -> bool:
-    """Return whether a command APDU has extended length fields, which allow the whole response to be sent at once."""
+    """Return whether an encoded smart card command uses two-byte lengths, which allow responses of over 256 bytes."""
     return len(command) >= 7 and command[4] == 0
 
 
 def _read_body(command: bytes) -> bytes:
-    """Return the data field of a command APDU with short or extended length fields (ISO 7816-4 section 5.2)."""
+    """Return the payload of an encoded smart card command, without its header and lengths (ISO 7816-4 section 5.2)."""
     if len(command) <= 5 or (_has_extended_length(command) and len(command) == 7):
         return b""
     if _has_extended_length(command):
@@ -219,10 +219,10 @@ def _read_body(command: bytes) -> bytes:
 
 
 def _receive(connection: socket.socket, count: int) -> bytes:
-    """Read exactly ``count`` bytes from the reader, and exit if it has closed the connection.
+    """Read exactly ``count`` bytes from the virtual smart card reader, and exit if it has closed the connection.
 
-    The data is acknowledged at once, because vpcd sends a length and otherwise waits 40 ms for the acknowledgement
-    before it sends the command.
+    TCP acknowledgements are sent at once, because the reader (vpcd) sends a length and otherwise waits 40 ms for the
+    acknowledgement before it sends the command.
     """
     data = b""
     while len(data) < count:
@@ -235,7 +235,7 @@ def _receive(connection: socket.socket, count: int) -> bytes:
 
 
 def _connect(port: int) -> socket.socket:
-    """Connect to the virtual reader in this network namespace, waiting until pcscd has started it."""
+    """Connect to the virtual smart card reader on a local TCP port, and retry until it is listening."""
     while True:
         try:
             return socket.create_connection(("127.0.0.1", port))
@@ -244,7 +244,10 @@ def _connect(port: int) -> socket.socket:
 
 
 def serve(kind: type[Card]) -> None:
-    """Emulate a card until the reader disconnects. The program's arguments are the card's file and vpcd's port."""
+    """Emulate a smart card of the class ``kind`` in a virtual card reader, until the reader disconnects.
+
+    The command line gives the file with the card's state, and the reader's TCP port.
+    """
     card = kind(Path(sys.argv[1]))
     connection = _connect(int(sys.argv[2]))
     while True:

@@ -39,7 +39,10 @@ CHANNELID    0x8C7B
 
 @contextmanager
 def _insert_card(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
-    """Run the card emulator ``card_KIND.py`` in its own reader. The card's content persists in the directory."""
+    """Start the smart card emulator ``card_KIND.py`` in a new virtual reader, and yield its PKCS#11 configuration.
+
+    The card's content persists in ``directory``. ``environment`` has additional variables for the emulator.
+    """
     prerequisites.require("root", "iproute2", "pcscd", "vsmartcard-vpcd", "opensc", "opensc-pkcs11")
     (directory / "run").mkdir(parents=True, exist_ok=True)
     (directory / "reader.conf").write_text(_READER_CONFIGURATION)
@@ -56,7 +59,11 @@ def _insert_card(directory: Path, kind: str, environment: dict[str, str] | None 
 
 @contextmanager
 def myeid(folder: Path, label: str = "anna", **environment: str) -> Iterator[tokens.Store]:
-    """Provide an emulated MyEID card, initialised as the vendor's manual describes, with one PIN for all keys."""
+    """Start an emulated smart card of the model MyEID, with its state in ``folder``; yield its PKCS#11 configuration.
+
+    A new card is initialised as the vendor's manual describes, with this token label and one PIN for all keys.
+    ``environment`` has additional variables for the emulator.
+    """
     new = not (folder / "card").exists()
     with _insert_card(folder, "myeid", environment) as store:
         store.pins = {"pin": "1234", "so_pin": "12345678"}

@@ -53,7 +53,10 @@ class Office:
         return successor
 
     def complete(self, share_index, successor):
-        """Put ``successor`` in place of the recovery agent at ``share_index``, and finalize the transfer of shares."""
+        """Finish replacing the recovery agent at ``share_index`` with ``successor``, who has accepted their shares.
+
+        This updates the test's list of agents, and records the successor as a holder of secret shares in the archive.
+        """
         leaving = self.scene.agents[share_index]
         self.scene.agents[share_index] = successor
         groups = self.scene.groups()
@@ -85,12 +88,12 @@ class Office:
             return [path for path in existing if path.split("/")[1] in agent_ids]
 
     def count_handed(self):
-        """Count the signed messages in the vault that pass on key shares without post-quantum (ML-KEM) encryption."""
+        """Count the archive's messages between recovery agents that hold secret shares without ML-KEM encryption."""
         with self.open(True) as vault:
             return len(share_statements.read(vault, with_layer=False))
 
     def audit(self):
-        """Return the IDs of the audit's findings on the vault, and the IDs of the keys that are not quantum-safe."""
+        """Audit the test's key archive; return the findings' codes, and the IDs of keys that are not quantum-safe."""
         with self.open(True) as vault:
             facts = vault_facts.read_vault(vault, ())
         return [finding.kind.id for finding in facts.findings], set(facts.unlayered)

@@ -26,9 +26,9 @@ _AGENTS = ("anna", "ben", "carl", "dora", "emil", "again/carl", "nina", "otto", 
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
-    """Create test recovery agents, some with post-quantum keys, and return them by their subdirectory.
+    """Create test recovery agents (holders of secret shares), and return them by their subdirectory of ``directory``.
 
-    Also create the signing key of the officer, the person who administers the agents.
+    Some have post-quantum keys. Also create the signing key of the person who administers the agents.
     """
     agents = {}
     for path in _AGENTS:
@@ -91,7 +91,7 @@ class Company:
         return present
 
     def archive(self, name: str) -> str:
-        """Archive a host's key, generating it on the first call, and return its key ID."""
+        """Archive the key of the test host ``name``, generating the key on the first call, and return its key ID."""
         host = self.scene.machine(name)
         if name not in self.key_ids:
             self.key_ids[name] = self.scene.generate(host)
@@ -110,16 +110,22 @@ class Company:
         self.complete(agent=self.people[leaving].name)
 
     def complete(self, **options: str) -> dict:
-        """Run the module handover_completion, which finalizes the transfer of key shares to new recovery agents."""
+        """Record in the key archive that new recovery agents have taken over secret shares; return the module's result.
+
+        ``options`` are further options of the module handover_completion, such as the departing ``agent``.
+        """
         return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
 
     def write_deposit(self) -> dict:
-        """Write the escrow deposit: a file with a copy of the key archive for a third party, the notary."""
+        """Write a copy of the key archive to a file for a third-party escrow agency, and return the module's result."""
         options = {"group": "notary", "dest": str(self.deposit_path), "signing_key": f"{self._officer}.key"}
         return self.controller.run("escrow_deposit", recovery_groups=self.groups(), **options)
 
     def receive_deposit(self) -> dict:
-        """Let the notary verify their escrow copy of the key archive, and store their signed receipt in the vault."""
+        """Let the escrow agency verify its copy of the key archive, and store its signed confirmation in the archive.
+
+        Return the result of the module deposit_receipt, which stores the confirmation.
+        """
         certificate = Path(f"{self._officer}.pem").read_text()
         receipt = str(self.directory / "receipt")
         Path(receipt).unlink(missing_ok=True)

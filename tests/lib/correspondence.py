@@ -90,6 +90,7 @@ class Office:
         """Run ``keyops-agent`` as the named agent, and enter codes, passphrases and PINs when prompted."""
 
         def reply(question: str) -> str:
+            """Return the agent's answer to a prompt: the named person's authentication code, a PIN or a passphrase."""
             if question.startswith("Code from "):
                 return self.call(question.removeprefix("Code from "))
             secret_file = "pin" if "PIN" in question else "passphrase"
@@ -104,7 +105,10 @@ class Office:
         return self.codes[name]
 
     def converge(self) -> None:
-        """Repeat the playbook ``agents`` until it succeeds; in between, recovery agents do the tasks it sends."""
+        """Run the playbook that manages the recovery agents until it succeeds, which means that no task is pending.
+
+        Between the runs, each simulated agent does the task that the playbook has sent them, and returns a reply.
+        """
         for _round in range(12):
             done = self.play("agents")
             if done.returncode == 0:

@@ -39,7 +39,10 @@ class Round:
         return [self.host.folder / name for name in KEYS]
 
     def look(self) -> tuple[HostState, VaultFile]:
-        """Read the test host's files and the vault, assert that no key reported as archived is missing; return both."""
+        """Return the state of the test host's files and the content of the key archive, in this order.
+
+        Assert that the archive has every key that the host has recorded as archived.
+        """
         host = inspect_host(self.host.folder)
         vault = inspect_vault(self.scene.vault_path)
         check_nothing_lost(host, vault)
@@ -60,7 +63,10 @@ class Round:
         return self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=groups)
 
     def recover(self) -> dict:
-        """Request the recovery of the keys, let two agents approve, and restore the key files."""
+        """Request the test host's archived keys, let two recovery agents approve, and restore the key files.
+
+        Return the result of the module key_recovery.
+        """
         request_id = self.scene.ask(self.host, self.key_ids)
         for agent in self.scene.agents[:2]:
             agent.approve(self.scene.vault_path, request_id, self.host.name)

@@ -70,7 +70,7 @@ class Proxy:
         self._tell("hold", target)
 
     def isolate(self, target: int, pid: int) -> None:
-        """Delay all traffic to and from this target port and this process."""
+        """Make the proxy delay all traffic of the port ``target`` and of the client process ``pid``, until ``free``."""
         self._tell("isolate", target, pid)
 
     def free(self) -> None:

@@ -64,7 +64,10 @@ class Case:
         return {"sources": sources, "seal": {"folder": str(self.folder), **requester}, "on_failure": "report"}
 
     def ask(self, **options: object) -> str:
-        """Request the recovery of all the owner's keys, and return the ID of the recovery request."""
+        """Request the recovery of all archived keys of the test user, and return the ID of the request.
+
+        ``options`` are further options of the module recovery_request.
+        """
         return self.scene.ask(self.worker, list(self.key_ids.values()), owner="alice", **options)
 
     def approve(self, request_id: str, count: int = 2) -> None:
@@ -73,7 +76,10 @@ class Case:
             agent.approve(self.scene.vault_path, request_id, "alice")
 
     def recover(self, request_id: str, **options: object) -> dict:
-        """Run the module data_recovery to decrypt the test's files for a recovery request; ``options`` override."""
+        """Decrypt the test's files with the archived keys of an approved recovery request; return the module's result.
+
+        ``options`` override the test's default options of the module data_recovery.
+        """
         merged = {**self.options(), **options}
         return self.worker.run("data_recovery", request_id=request_id, **merged)
 

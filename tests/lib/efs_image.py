@@ -86,7 +86,10 @@ def create_image(
 
 
 def _add_file(mount_point: Path, file: EfsFile) -> None:
-    """Write a file and its hard links to the mounted NTFS volume, EFS-encrypted if it has recipient certificates."""
+    """Write a test file and its hard links to a mounted NTFS volume.
+
+    If ``file`` lists certificates, it is encrypted to them as Windows' Encrypting File System (EFS) would do.
+    """
     path = mount_point / file.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if file.users or file.agents:
@@ -153,7 +156,10 @@ def _run(*command: str) -> None:
 
 
 def _encrypt_stream(cipher: str, key: bytes, content: bytes) -> bytes:
-    """Encrypt a stream in the raw format of ntfs-3g: whole sectors, followed by the number of padding bytes."""
+    """Encrypt a file's content as Windows' Encrypting File System does, in the form that the driver ntfs-3g accepts.
+
+    The content is padded to a multiple of 512 bytes, and the padding's length is appended. Empty content stays empty.
+    """
     if not content:
         return b""
 
@@ -166,7 +172,7 @@ def _encrypt_stream(cipher: str, key: bytes, content: bytes) -> bytes:
 
 
 def _encrypt_sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
-    """Encrypt one sector in CBC mode, with an IV that is derived from its byte offset in the stream."""
+    """Encrypt 512 bytes of a file in CBC mode, with an IV derived from their file ``offset``, as Windows does."""
     if cipher.startswith("AES"):
         iv = struct.pack("<Q", (0x5816657BE9161312 + offset) % _UINT64_MODULUS)
         iv += struct.pack("<Q", (0x1989ADBE44918961 + offset) % _UINT64_MODULUS)
@@ -179,7 +185,10 @@ def _encrypt_sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes
 
 
 def _encrypt_desx(key: bytes, plain: bytes, iv: bytes) -> bytes:
-    """Encrypt with the EFS variant of DESX in CBC mode, which runs DES in the direction of decryption."""
+    """Encrypt with DESX (DES with key whitening) in CBC mode, as Windows' Encrypting File System does.
+
+    Unlike standard DESX, this variant applies DES decryption to each block.
+    """
     key_parts = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0").digest())
     whitening = hashlib.md5(key + b"Scott Field\0").digest()
     des_key = struct.pack("<2I", key_parts[0] ^ key_parts[1], key_parts[2] ^ key_parts[3])
@@ -202,7 +211,10 @@ def _xor(left: bytes, right: bytes) -> bytes:
 
 
 def _build_efs_attribute(file: EfsFile, key: bytes) -> bytes:
-    """Build the $EFS attribute: a header, the key list of the users, and that of the data recovery agents."""
+    """Return the metadata that Windows stores with an encrypted file: its symmetric ``key``, encrypted to each reader.
+
+    A header is followed by the entries for the certificates in ``file.users``, and then for those in ``file.agents``.
+    """
     algorithm_id, _key_size, strength = _ALL_CIPHERS[file.cipher]
     key_blob = struct.pack("<4I", len(key), strength, algorithm_id, 0) + key
     users = _build_key_list(file.users, key_blob)
@@ -218,7 +230,10 @@ def _build_efs_attribute(file: EfsFile, key: bytes) -> bytes:
 
 
 def _build_key_list(certificates: Sequence[str], key_blob: bytes) -> bytes:
-    """Build an EFS key list with one entry per PEM certificate, or return no bytes if there are no certificates."""
+    """Encrypt a file's symmetric key to each PEM certificate; return the list in Windows' format for encrypted files.
+
+    ``key_blob`` is that key with its algorithm header. Without certificates, the result is empty.
+    """
     entries = [_build_key_list_entry(pem, key_blob) for pem in certificates]
     if not entries:
         return b""
@@ -226,7 +241,11 @@ def _build_key_list(certificates: Sequence[str], key_blob: bytes) -> bytes:
 
 
 def _build_key_list_entry(pem: str, key_blob: bytes) -> bytes:
-    """Build an EFS key list entry: a SID, the certificate's identifiers, and the file key encrypted to it."""
+    """Encrypt a file's symmetric key to a PEM certificate, and return the entry in Windows' format for encrypted files.
+
+    ``key_blob`` is that key with its algorithm header. The entry also has a fixed Windows user ID, and the
+    certificate's thumbprint and subject.
+    """
     certificate = x509.load_pem_x509_certificate(pem.encode())
     thumbprint = hashlib.sha1(certificate.public_bytes(serialization.Encoding.DER)).digest()
     names = [str(uuid.uuid4()), "Microsoft Enhanced Cryptographic Provider v1.0", certificate.subject.rfc4514_string()]

@@ -43,7 +43,7 @@ class Estate:
 
     @property
     def issuer(self) -> dict:
-        """The issuer setting that selects the test CA."""
+        """The value of the option ``issuer`` that has certificates signed with the test CA's key file."""
         return {"authority": {"key": str(self.authority.key), "certificate": str(self.authority.certificate)}}
 
     def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
@@ -64,7 +64,10 @@ class Estate:
         return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": csr, **more}
 
     def provision(self, *items: dict) -> dict:
-        """Generate, archive and certify the keys, and return the result of key_certificate."""
+        """Generate the keys of these inventory entries, archive those that need it, and install their certificates.
+
+        Return the result of the module key_certificate.
+        """
         self.host.run("private_key", keys=key_options(items, "private_key"))
         self.archive(items)
         self.host.run("csr", keys=key_options(items, "csr"))
@@ -118,7 +121,10 @@ class Estate:
         self.host.run("private_key", keys=retired_keys(rows, items))
 
     def serve(self, *items: dict, check_mode: bool = False, **options: object) -> FlowResult:
-        """Run the module key_services, which updates certificate copies and reports the services to reload."""
+        """Run the module key_services for these inventory key entries, with further ``options``; return its result.
+
+        The module updates the certificate copies that services read, and reports which services need a reload.
+        """
         values = {"keys": key_options(items, "key_services", None, True), "state_dir": str(self.host.folder / "state")}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate({**values, **options})
         assert not validated.error_messages

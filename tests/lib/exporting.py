@@ -79,9 +79,10 @@ class Host:
         return {"dest": str(self.out / dest), "password": PASSWORD, "keys": keys, **options}
 
     def run(self, *items: dict, check: bool = False, step: str | None = "export", relay: object = None) -> FlowResult:
-        """Run one step of the module key_export on the test host for these entries of ``exports``; return its result.
+        """Run the host-side code of the module key_export with ``items`` as its option ``exports``; return its result.
 
-        ``check`` selects check mode, and ``relay`` is the data that the controller would send with the step.
+        ``check`` selects check mode. The action plugin calls that code several times per task: ``step`` names the call,
+        and ``relay`` is the data that the plugin would send with it.
         """
         params = {"exports": list(items), "state_dir": str(self.state)}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate(params)

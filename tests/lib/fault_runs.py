@@ -131,10 +131,10 @@ class Runs:
         assert new <= failed_key_ids
 
     def _check_told(self, vault: VaultFile) -> None:
-        """Assert that the vault agrees with the reported outcome of every batch of archived keys.
+        """Assert that the key archive's content agrees with the success or failure that each archiving call reported.
 
-        A success has exactly one archive record per key and one log event. A failure may leave one more, of which the
-        host has no confirmation.
+        A success has exactly one archive record per key and one log event. A failure may leave up to two of each,
+        because a write can succeed without the host learning of it, and then be repeated.
         """
         records = Counter(item["key_id"] for item in vault.records())
         events = Counter()
@@ -152,7 +152,10 @@ class Runs:
                 assert events[batch.key_ids] <= 2
 
     def _archive(self, meanwhile: Callable[[], None]) -> tuple[list[Batch], list[story.Machine]]:
-        """Archive keys on several new hosts at once while ``meanwhile`` runs, and return the outcomes and hosts."""
+        """Archive keys on several new test hosts in parallel, while this process calls ``meanwhile``.
+
+        Return the outcome of each archiving call (host, key IDs and error), and the hosts.
+        """
         hosts = [self.scene.machine(f"host{len(self.batches)}x{number}") for number in range(WRITERS)]
         for host in hosts:
             _generate_keys(host)

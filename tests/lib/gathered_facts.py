@@ -70,7 +70,11 @@ def certificate(
     start: datetime.datetime = NOW - datetime.timedelta(days=10),
     purposes: tuple[str, ...] = (),
 ) -> x509.Certificate:
-    """Issue a certificate for a key. ``issuer`` is a common name and a private key; without it, the key signs."""
+    """Issue a test certificate for the public half of the private key ``key``.
+
+    ``issuer`` is the CA's common name and private key, or None for a self-signed certificate. ``usage`` has the
+    keyUsage bits, or is None to omit that extension. ``purposes`` has the extended key usage OIDs.
+    """
     issuer_name, signer = issuer or (subject, key)
     builder = x509.CertificateBuilder().subject_name(_build_name(subject)).issuer_name(_build_name(issuer_name))
     builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
@@ -86,7 +90,7 @@ def certificate(
 
 
 def build_csr(key: object, usage: tuple[str, ...] | None = None, subject: str = "somebody") -> object:
-    """Build a CSR for a key."""
+    """Return a CSR signed by the private key ``key``; ``usage`` has the keyUsage bits, or is None to request none."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_build_name(subject))
     if usage is not None:
         builder = builder.add_extension(_key_usage(usage), critical=True)

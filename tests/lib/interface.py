@@ -91,7 +91,10 @@ def _describe_agent_command(checkout: Path) -> dict:
 
 
 def describe_command(command: dict) -> dict:
-    """Reduce click's description of a command: options by each spelling, and arguments by position."""
+    """Return the options, arguments and subcommands of a click command, from the result of its ``to_info_dict``.
+
+    Options are listed under each of their spellings, and arguments by position. Help texts are omitted.
+    """
     options = {}
     arguments = {}
     for parameter in command["params"]:

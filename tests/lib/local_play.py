@@ -69,7 +69,10 @@ class Controller:
     environment: dict[str, str] = field(default_factory=dict)
 
     def start(self, host: story.Machine, tasks: list[dict], *arguments: str) -> Play:
-        """Start a play of these tasks on one host, with the host's vault as a module default."""
+        """Start ansible-playbook with these tasks for one test host, and return the running play.
+
+        The host's key archive is the default for the modules' option ``vault``. ``arguments`` go on the command line.
+        """
         play = {
             "hosts": host.name,
             "gather_facts": False,

@@ -28,9 +28,9 @@ _POST_QUANTUM_NAMES = ("pia", "quinn", "rosa", "sam")
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
-    """Create test recovery agents with long-lived certificates, and return them by name.
+    """Create test recovery agents (holders of secret shares) with long-lived certificates, and return them by name.
 
-    Also create the signing key of the officer, the person who administers the agents.
+    Also create the signing key of the person who administers the agents.
     """
     people = {}
     for name in (*_NAMES, *_POST_QUANTUM_NAMES):
@@ -104,7 +104,7 @@ class Firm(company.Company):
         return open_vault({"path": str(self.path)})
 
     def read_all(self) -> dict[str, bytes]:
-        """Return, by path, the vault objects that a run could change."""
+        """Return the content of the key archive's records, secret shares, requests, votes and log events, by path."""
         prefixes = ("records/", "shares/", "destroyed/", "decisions/", "approvals/", "events/", "freezes/", "requests/")
         with self.open() as vault:
             paths = []
@@ -143,7 +143,7 @@ class Firm(company.Company):
         return {row["id"] for row in audit["findings"]} - {"KL036"}
 
     def sign_as_officer(self) -> dict[str, str]:
-        """Return the module options with the administrator's key and certificate for signing a request for a vote."""
+        """Return the module options ``signing_key`` and ``signing_certificate`` of the test company's administrator."""
         return {
             "signing_key": f"{self._officer}.key",
             "signing_certificate": Path(f"{self._officer}.pem").read_text(),
@@ -168,7 +168,11 @@ class Officer(Post):
         self._spoken: list[str] = []
 
     def run(self, **options: object) -> dict:
-        """Run the module recovery_agents once, remember the authentication codes it shows, and return its result."""
+        """Run the module recovery_agents, which writes task files for the agents, and return its result.
+
+        ``options`` are further module options. The codes that authenticate the files are remembered, so that simulated
+        agents can enter them.
+        """
         result = super().run(**{**self.options, **options})
         if result["codes"]:
             self._spoken = list(result["codes"].values())
@@ -191,7 +195,10 @@ class Officer(Post):
         return answered.output
 
     def find_letter(self, name: str, step: str = "decide") -> dict:
-        """Run the module recovery_agents, and return the result entry that asks the agent ``name`` to do ``step``."""
+        """Run the module that writes task files for recovery agents, and return its result entry for one task.
+
+        ``name`` is the agent, and ``step`` the kind of task; the default is a vote.
+        """
         (row,) = (row for row in self.run()["results"] if (row["agent"], row["step"]) == (name, step))
         return row
 
@@ -209,7 +216,10 @@ class Officer(Post):
         return {**row, "files": copies}
 
     def settle(self) -> dict:
-        """Repeat the module recovery_agents and let agents do the tasks it sends, until none can; return its result."""
+        """Alternately send the recovery agents their tasks and let them reply, until no available agent has a task.
+
+        Return the last result of the module recovery_agents, which sends the tasks.
+        """
         for _round in range(20):
             result = self.run()
             absent = self.silent | self.firm.lost | self.firm.successors.keys()
@@ -234,7 +244,10 @@ def join_lines(lines: Iterable[str]) -> str:
 
 
 def list_commands(status: Mapping) -> list[list[str]]:
-    """Return the playbook and arguments of each command that an archive status recommends, except recovery drills."""
+    """Return the commands that a result of the module archive_status recommends, each as playbook name and arguments.
+
+    The playbook ``drill``, which only rehearses a key recovery, is omitted.
+    """
     commands = []
     for step in status["next"]:
         argv = shlex.split(step["command"] or "")

@@ -117,10 +117,13 @@ def _wrap_in_signature(message: bytes) -> bytes:
 
 
 def _build_tnef(message: bytes) -> bytes:
-    """Return a TNEF entity (winmail.dat) with the CMS message as its attachment."""
+    """Return a MIME part in Outlook's container format (winmail.dat), with the CMS message as its attachment."""
 
     def attribute(level: int, name: int, data: bytes) -> bytes:
-        """Encode a TNEF attribute with its checksum; ``level`` is 1 for the message and 2 for an attachment."""
+        """Encode one field of an Outlook winmail.dat file, with the numeric ID ``name``, its data and a checksum.
+
+        ``level`` is 1 for a field of the message, and 2 for a field of an attachment.
+        """
         return struct.pack("<BII", level, name, len(data)) + data + struct.pack("<H", sum(data) & 0xFFFF)
 
     parts = ((1, 0x78008, b"IPM.Note.SMIME\0"), (2, 0x69002, bytes(14)), (2, 0x6800F, message))

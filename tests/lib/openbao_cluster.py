@@ -65,7 +65,7 @@ class Node:
 
     @property
     def configuration(self) -> list[Path]:
-        """The server's configuration files; ``audit.hcl`` exists only if the server has an audit device."""
+        """The paths of the OpenBao server's configuration files, including ``audit.hcl`` if it writes an audit log."""
         return [path for path in (self.folder / "config.json", self.folder / "audit.hcl") if path.exists()]
 
     @property
@@ -150,7 +150,10 @@ class Cluster:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def start(self, node: Node) -> None:
-        """Start the server of one node (sealed) and wait until it answers."""
+        """Start the OpenBao server process of one cluster node, and wait until it answers HTTP requests.
+
+        The server cannot read its storage until ``unseal`` gives it the key.
+        """
         if node.pid is None:
             config_options = [f"-config={path}" for path in node.configuration]
             with (node.folder / "log").open("ab") as log:
@@ -175,18 +178,18 @@ class Cluster:
             wait(lambda: node.pid is None, f"{node.name} does not end")
 
     def unseal(self, node: Node) -> None:
-        """Send the unseal key to a node until the node reports that it is unsealed."""
+        """Unlock an OpenBao server's encrypted storage: send it the cluster's unseal key until it reports success."""
         key = (self.folder / "unseal-key").read_text().strip()
 
         def done() -> bool:
-            """Send the unseal key once, and return whether the node is now unsealed."""
+            """Send an OpenBao server the key that unlocks its storage, and return whether it is now unlocked."""
             self.call(node, "PUT", "sys/unseal", {"key": key})
             return self._is_unsealed(node)
 
         wait(done, f"{node.name} stays sealed; see {node.folder}/log")
 
     def seal(self, node: Node) -> None:
-        """Seal a node. Only the leader accepts this request."""
+        """Lock an OpenBao server's storage, so that it serves no secrets. Only the cluster's leader accepts this."""
         self.call(node, "PUT", "sys/seal", {}, token=self.root_token)
 
     def root(self, method: str, path: str, data: Any = None) -> dict:
@@ -208,10 +211,10 @@ class Cluster:
         return leader
 
     def mount(self, name: str) -> None:
-        """Mount a new key-value engine of version 2, and wait until it accepts writes."""
+        """Create a versioned key-value store at the path ``name`` in OpenBao, and wait until it accepts writes."""
 
         def ready() -> bool:
-            """Request the mount of the key-value engine, and return whether a test write succeeds."""
+            """Ask the OpenBao cluster to create the key-value store, and return whether a test write to it succeeds."""
             # Repeat the mount request, because a leader that has just restarted may lose it.
             self.root("POST", f"sys/mounts/{name}", {"type": "kv", "options": {"version": "2"}})
             return "data" in self.root("POST", f"{name}/data/ready/1", {"data": {}})
@@ -235,10 +238,13 @@ class Cluster:
         return str(response["auth"]["client_token"])
 
     def wait_ready(self) -> None:
-        """Wait until every running node is unsealed and names a leader, and only the leader names itself."""
+        """Wait until all running OpenBao servers have unlocked their storage and know the cluster's leader.
+
+        Exactly one server must claim to be the leader. After a minute, those that make this claim are restarted.
+        """
 
         def ready() -> bool:
-            """Return whether all running nodes are unsealed and name a leader, and exactly one names itself."""
+            """Return whether all running servers are unlocked and know a leader, and exactly one claims to be it."""
             running = [node for node in self.nodes if node.pid is not None]
             answers = [self.call(node, "GET", "sys/leader") for node in running]
             return (
@@ -266,9 +272,10 @@ class Cluster:
                 self.unseal(node)
 
     def leader(self) -> Node | None:
-        """Return the active node that a majority of the running nodes reports as the leader, or None.
+        """Return the OpenBao server that most running servers name as the cluster's leader, if it also acts as such.
 
-        A node's own claim is not enough, because a node that was cut off may keep it indefinitely.
+        Otherwise return None. A server's own claim is not enough, because one that was cut off may keep it
+        indefinitely.
         """
         running = [node for node in self.nodes if node.pid is not None]
         if len(running) == 1:
@@ -281,11 +288,12 @@ class Cluster:
         return None
 
     def _is_active(self, node: Node) -> bool:
-        """Return whether a node responds and is not on standby."""
+        """Return whether an OpenBao server responds and reports that it leads the cluster, and is not a standby."""
         health = self.health(node)
         return health is not None and health.get("standby") is False
 
     def _is_unsealed(self, node: Node) -> bool:
+        """Return whether an OpenBao server responds and reports that its encrypted storage is unlocked."""
         health = self.health(node)
         return health is not None and health.get("sealed") is False
 
@@ -295,7 +303,10 @@ class Cluster:
         return answer if "sealed" in answer else None
 
     def call(self, node: Node, method: str, path: str, data: Any = None, token: str = "", patience: float = 10) -> dict:
-        """Send an HTTP request directly to a node, and return the JSON response, or an empty dict on failure."""
+        """Send an HTTP request to one OpenBao server, and return the JSON response, or an empty dict on failure.
+
+        ``data`` is the JSON body, ``token`` the login token, and ``patience`` the timeout in seconds.
+        """
         status, answer = self.ask(node, method, path, data, token, patience)
         return answer if 200 <= status < 300 else {}
 
@@ -338,7 +349,10 @@ class Cluster:
         (self.folder / "cluster.json").write_text(json.dumps(nodes, indent=2))
 
     def _configure(self, node: dict, nodes: list[dict]) -> None:
-        """Create the storage directory and the configuration files of one node."""
+        """Create the storage directory and configuration files of one OpenBao server of a test cluster.
+
+        ``node`` has the server's name and ports, and ``nodes`` has those of all servers.
+        """
         directory = self.folder / node["name"]
         (directory / "raft").mkdir(mode=0o700, parents=True)
 
@@ -371,7 +385,7 @@ class Cluster:
             (directory / "audit.hcl").write_text(f'audit "file" "keyops" {{\n  options = {{\n    {options}\n  }}\n}}\n')
 
     def _initialise(self, node: Node) -> None:
-        """Initialize the cluster through one node, and store the unseal key and the root token."""
+        """Initialize a new OpenBao cluster through one server, and save its unlock key and admin token to files."""
         response = self.call(node, "PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, patience=TIMEOUT)
         for name, content in (("unseal-key", response["keys_base64"][0]), ("root-token", response["root_token"])):
             (self.folder / name).touch(mode=0o600)

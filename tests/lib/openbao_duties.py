@@ -25,7 +25,7 @@ class Server:
     """
 
     def __init__(self, cluster: Cluster, agents: Iterable[story.Agent]) -> None:
-        """Run the role vault on an OpenBao cluster, to create an AppRole per kind of task and per recovery agent."""
+        """Configure a test OpenBao cluster as a key archive, with an AppRole login per kind of task and per agent."""
         self.ids = {agent.name: _read_agent_id(agent) for agent in agents}
         named = [{"name": name, "agent_id": agent_id} for name, agent_id in self.ids.items()]
         duties = ["archiver", "restorer", "auditor", "destroyer", "migrator"]
@@ -52,7 +52,10 @@ class Server:
         return {**self._common, "token": log_in(self._cluster, approle)}
 
     def list_open(self) -> dict[str, str] | None:
-        """Return, by key ID, a recovery group that can decrypt the archived key without a post-quantum key."""
+        """Return the archived keys that lack post-quantum protection, or None if the archive uses none at all.
+
+        Each key ID maps to a group of recovery agents who can decrypt the key with classical keys alone.
+        """
         with open_vault(self.log_in("auditor"), True) as vault:
             return vault_facts.read_vault(vault, ()).unlayered
 

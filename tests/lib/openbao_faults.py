@@ -56,7 +56,7 @@ class FaultyCluster(Cluster):
         return self.proxy
 
     def up(self, count: int = 3) -> None:
-        """Start the cluster and wait until every node is a voter.
+        """Start ``count`` OpenBao servers as a cluster, and wait until each may vote in the election of a leader.
 
         A node that has just joined has no vote, and a failed leader cannot be replaced without the other nodes' votes.
         """
@@ -81,7 +81,7 @@ class FaultyCluster(Cluster):
         return 200 <= status < 300
 
     def _votes(self) -> int:
-        """Return the number of Raft voters, or 0 if the leader does not respond."""
+        """Return how many OpenBao servers may vote in a leader election, or 0 if the leader does not respond."""
         answer = self.root("GET", "sys/storage/raft/configuration")
         if not answer:
             return 0
@@ -105,7 +105,11 @@ class FaultyCluster(Cluster):
         self.proxy = Proxy(links)
 
     def _configure(self, node: dict, nodes: list[dict]) -> None:
-        """Configure a node to advertise a proxy as its cluster address, and mount its file system."""
+        """Configure one OpenBao test server so that the other servers reach it through a fault-injecting proxy.
+
+        As root, also mount a small file system for its storage. ``node`` has the server's name and ports, and ``nodes``
+        has those of all servers.
+        """
         super()._configure(node, nodes)
         directory = self.folder / node["name"]
         if self._has_small_disks:
@@ -135,7 +139,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def killed_leader(self) -> Iterator[None]:
-        """Kill the leader with SIGKILL; on exit, restart and unseal it."""
+        """Kill the OpenBao cluster's leader with SIGKILL; after the block, restart it and unlock its storage."""
         node = self.active()
         self.kill(node)
         yield
@@ -144,7 +148,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def all_killed(self) -> Iterator[None]:
-        """Kill all nodes with SIGKILL; on exit, restart and unseal them."""
+        """Kill all OpenBao servers with SIGKILL; after the block, restart them and unlock their storage."""
         for node in self.nodes:
             self.kill(node)
         yield
@@ -155,7 +159,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def sealed_leader(self) -> Iterator[None]:
-        """Seal the leader; on exit, unseal it."""
+        """Lock the storage of the OpenBao cluster's leader during the block, so that it serves no secrets."""
         node = self.active()
         self.seal(node)
         yield
@@ -187,7 +191,10 @@ class FaultyCluster(Cluster):
         self._restart(node)
 
     def _restart(self, node: Node) -> None:
-        """Restart a former leader (see production.md): OpenBao 2.7.2 may remain a second leader or refuse writes."""
+        """Kill, restart and unlock an OpenBao server that led the cluster before a simulated fault.
+
+        Without a restart, OpenBao 2.7.2 may remain a second leader or refuse writes (see production.md).
+        """
         time.sleep(0.5)  # expose the clients to the node's behaviour before the restart
         self.kill(node)
         self.start(node)
@@ -223,7 +230,7 @@ class FaultyCluster(Cluster):
 
 
 def _get_mount_point(node: Node) -> Path:
-    """Return a node's Raft storage directory, on which its own small file system is mounted."""
+    """Return an OpenBao test server's storage directory, on which its own small file system is mounted."""
     return node.folder / "raft"
 
 

@@ -24,7 +24,10 @@ from break_glass import PROGRAMS, Terminal
 
 
 def main(vault: str, owner: str, *agents: str) -> None:
-    """Recover the owner's archived keys with the keys in the directories ``agents``, and print each key ID."""
+    """Recover an owner's archived keys with the documented emergency shell commands, and print each key ID.
+
+    ``vault`` is the key archive's SQLite file. ``agents`` are directories with the recovery agents' private keys.
+    """
     openssl = str(other_openssl.find("3.6"))
     other_programs = [name for name in PROGRAMS if name != "openssl"]
     programs = [openssl, *other_programs]

@@ -108,7 +108,10 @@ class _File:
         return _LAYOUTS[self.version]
 
     def add_data(self, data: bytes) -> int:
-        """Store data, and return the ID of its only block or of the internal block that lists its blocks."""
+        """Append data to the Outlook file in blocks of up to 8176 bytes, and return the block ID that refers to it.
+
+        If the data needs several blocks, the ID is that of an additional block that lists them.
+        """
         block_ids = []
         for start in range(0, max(len(data), 1), _MAX_BLOCK_SIZE):  # empty data also gets a block
             piece = data[start : start + _MAX_BLOCK_SIZE]
@@ -122,7 +125,11 @@ class _File:
         return self._add(header + _pack(self.form.word, block_ids), 2)
 
     def add_nodes(self, nodes: list[tuple[int, int, int]]) -> int:
-        """Store a block that lists these subnodes, and return its ID, or 0 if there are no subnodes."""
+        """Append a list of an item's parts, such as a mail's attachments, to the Outlook file; return its block ID.
+
+        Each of ``nodes`` has a part's ID, the block ID of its data, and the block ID of its own list of parts. An empty
+        list is not stored, and gives 0.
+        """
         if not nodes:
             return 0
         header = struct.pack("<BBH", 2, 0, len(nodes))
@@ -132,7 +139,10 @@ class _File:
         return self._add(header + rows, 2)
 
     def _add(self, data: bytes, is_internal: int) -> int:
-        """Append a block and return its ID; ``is_internal`` is the ID's flag bit, 2 or 0."""
+        """Append ``data`` to the Outlook file as one block with a checksum, and return the block's new ID.
+
+        ``is_internal`` is 2 for a block that lists other blocks, and 0 for a block of content. It is added to the ID.
+        """
         block_id = self.next_block | is_internal
         offset = len(self.content)
         self.next_block += 4
@@ -150,9 +160,9 @@ class _File:
         return block_id
 
     def add_tree(self, kind: int, rows: list[tuple[int, bytes]]) -> tuple[int, int]:
-        """Store a B-tree of sorted (key, entry) rows in the PST file, and return the ID and offset of its root page.
+        """Append a B-tree index of sorted (key, entry) rows to the Outlook file; return its root page's ID and offset.
 
-        ``kind`` is the page type: 0x80 for the block B-tree, or 0x81 for the node B-tree.
+        ``kind`` is 0x80 for the index of data blocks, or 0x81 for the index of items such as folders and mails.
         """
         level = 0
         while True:
@@ -171,7 +181,11 @@ class _File:
             level += 1
 
     def _add_page(self, kind: int, rows: bytes, count: int, size: int, level: int) -> tuple[int, int]:
-        """Append a B-tree page with ``count`` entries of ``size`` bytes, and return its ID and offset."""
+        """Append one page of a B-tree index to the Outlook file, and return the page's ID and offset.
+
+        ``rows`` holds ``count`` entries of ``size`` bytes. ``kind`` is 0x80 for the index of data blocks, or 0x81 for
+        that of folders and mails. ``level`` is the height in the tree, 0 for a leaf.
+        """
         self.content += bytes(-len(self.content) % self.form.page)
         page_id = self.next_block
         offset = len(self.content)
@@ -184,7 +198,10 @@ class _File:
         return page_id, offset
 
     def _end(self, block_id: int, data: bytes) -> bytes:
-        """Return the last two fields of a block or page trailer: the checksum and the ID, in the version's order."""
+        """Return the bytes that end a block in an Outlook file: the checksum of ``data``, and the block's ID.
+
+        Their order and size depend on the version of the file format.
+        """
         checksum = _checksum(data)
         if self.form.word == "Q":
             return struct.pack("<IQ", checksum, block_id)
@@ -234,7 +251,10 @@ def write(
 
 
 def _build_header(file: _File, trees: tuple[int, ...]) -> bytes:
-    """Return the file header; ``trees`` has the ID and offset of the node B-tree's root, then of the block B-tree's."""
+    """Return the header of an Outlook data file (.pst), which points to the file's two indexes.
+
+    ``trees`` has the ID and offset of the root of the index of folders and mails, then those for the index of blocks.
+    """
     root_offset, sentinel_offset = file.form.places
     header = bytearray(564)
     struct.pack_into("<4sIHHHBB", header, 0, b"!BDN", 0, 0x4D53, file.version, 19, 1, 1)
@@ -247,7 +267,7 @@ def _build_header(file: _File, trees: tuple[int, ...]) -> bytes:
 
 
 def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
-    """Store a mail and its attachments in the PST file, as the node ``number`` below the node ``folder``."""
+    """Store a mail and its attachments in an Outlook file; ``number`` is its ID, and ``folder`` its folder's ID."""
     nodes = []
     for index, (name, kind, content) in enumerate(mail.attachments, start=1):
         properties = {
@@ -277,13 +297,20 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
 
 
 def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
-    """Store a PST node, such as a folder, with the ID ``number``; ``properties`` maps (property ID, type) to values."""
+    """Store an item, such as a mail folder, in an Outlook file, with the ID ``number`` below the item ``parent``.
+
+    ``properties`` has the item's fields, such as its name, by (field ID, data type code).
+    """
     data_block, subnode_block = _store_node_blocks(file, properties, [])
     file.nodes.append((number, data_block, subnode_block, parent))
 
 
 def _store_node_blocks(file: _File, properties: dict, subnodes: list[tuple[int, int, int]]) -> tuple[int, int]:
-    """Store a node's properties and its list of subnodes, and return the IDs of these two blocks."""
+    """Store the fields and the list of parts of a folder, mail or attachment in an Outlook file; return both block IDs.
+
+    ``properties`` has the fields by (field ID, data type code). Each of ``subnodes`` is a part, such as an attachment:
+    its ID, and the block IDs of its data and of its own parts. The second result is 0 if there are no parts.
+    """
     values = []
     rows = b""
     subnodes = list(subnodes)
@@ -308,7 +335,7 @@ def _store_node_blocks(file: _File, properties: dict, subnodes: list[tuple[int, 
 
 
 def _build_attachment_table(node_ids: list[int]) -> bytes:
-    """Return an attachment table with one row for each of these nodes."""
+    """Return the binary table in which an Outlook file lists a mail's attachments, given the attachments' IDs."""
     columns = b""
     for tag, offset in ((0x67F20003, 0), (0x67F30003, 4)):
         columns += struct.pack("<IHBB", tag, offset, 4, offset // 4)
@@ -319,7 +346,10 @@ def _build_attachment_table(node_ids: list[int]) -> bytes:
 
 
 def _build_heap(kind: int, values: list[bytes]) -> bytes:
-    """Return a heap-on-node: a header, the values, and their offsets. The first value is the heap's root."""
+    """Pack byte strings into an Outlook file's container for small values: a header, the values, and their offsets.
+
+    ``kind`` is 0xBC if the values are an item's fields, or 0x7C for a table. The first value describes the others.
+    """
     offsets = [12]
     for value in values:
         offsets.append(offsets[-1] + len(value))
@@ -335,7 +365,7 @@ def _pack(kind: str, numbers: Sequence[int]) -> bytes:
 
 
 def _compute_block_signature(offset: int, block_id: int) -> int:
-    """Return the 16-bit signature of a block or page ([MS-PST] section 5.5)."""
+    """Return the 16-bit check value that an Outlook file derives from a block's offset and ID ([MS-PST] 5.5)."""
     mixed = (offset ^ block_id) & 0xFFFFFFFF
     return (mixed >> 16 ^ mixed) & 0xFFFF
 

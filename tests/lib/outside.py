@@ -96,7 +96,7 @@ class VaultFile:
         return {path: content for path, content in self.objects.items() if path.startswith(folder + "/")}
 
     def records(self) -> list[dict]:
-        """Return all archive records, parsed."""
+        """Return the parsed JSON records of the key archive, each of which has metadata about one archived key."""
         return [json.loads(content) for content in self.below("records").values()]
 
     def events(self) -> list[dict]:

@@ -86,7 +86,7 @@ def render_key_options() -> str:
 
 
 def _describe_keyops_keys() -> str:
-    """Return the description of keyops_keys in a role's argument spec, as lines of YAML."""
+    """Return the YAML lines that describe ``keyops_keys`` (a host's list of keys) in a role's argument spec."""
     names = ", ".join(f"C({name})" for name in key_schema.OPTIONS)
     paragraphs = [
         "The host's keys. The table in C(docs/reference/fleet.md) explains the options of an item.",
@@ -152,7 +152,10 @@ def _read_short_description(kind: str, name: str) -> str:
 
 
 def _with_summaries(table: re.Match[str]) -> str:
-    """Return a table of plugins or roles with their short descriptions in the column "Purpose"."""
+    """Return a Markdown table of plugins or roles, with their current short descriptions in the second column.
+
+    ``table`` matches the whole table, and its group 1 is the kind of entry, such as "Module" or "Role".
+    """
     return _LISTED.sub(lambda row: f"{row[1]} {_read_short_description(table[1], row[2])} ", table[0])
 
 

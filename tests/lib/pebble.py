@@ -111,7 +111,11 @@ def _run_server(command: list[str], log: Path, port: int, **environment: str) ->
 
 @contextlib.contextmanager
 def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
-    """Generate an account key and run an ACME server. It requires an account binding and rejects 30% of nonces."""
+    """Run the ACME test server Pebble with its files in ``folder``, and yield its URLs and client settings.
+
+    An account key is generated. The server requires external account binding and rejects 30% of nonces. With
+    ``reuses_authorizations``, it does not ask again for a challenge that has succeeded.
+    """
     prerequisites.require("pebble")
     folder.mkdir(parents=True)
     generate_tls(folder)

@@ -56,7 +56,10 @@ POLICY = {
 
 
 def run_command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
-    """Run a command with the SSH hosts of the audit tests selected, and return the result without checking it."""
+    """Run a local command, and return the completed process without checking its exit status.
+
+    The environment tells the test tools to use the SSH hosts of the audit tests. ``options`` go to ``subprocess.run``.
+    """
     prerequisites.require(*prerequisites.FLEET)
     extra_environment = options.pop("env", {})
     environment = {**os.environ, "KEYOPS_FLEET": "audit", **extra_environment}
@@ -98,13 +101,21 @@ class HostFiles:
         self.add(path, pem, mode, uid)
 
     def certificate(self, path: str, key: object, usage: tuple[str, ...] | None = _SIGNS, **more: object) -> None:
-        """Add a PEM certificate for a key; ``more`` is passed to the function that issues it."""
+        """Issue a certificate for ``key``, and add it in PEM to the tar archive of files for a test host.
+
+        ``usage`` has the keyUsage bits, or is None to omit them. ``more`` has further settings, such as ``issuer``,
+        ``start`` and ``days``.
+        """
         more.setdefault("start", _NOW - 5 * _DAY)
         certificate = made.certificate(key, subject=Path(path).stem, usage=usage, **more)
         self.add(path, certificate.public_bytes(serialization.Encoding.PEM), 0o644)
 
     def pair(self, name: str, key: object, usage: tuple[str, ...] | None = _SIGNS, **more: object) -> None:
-        """Add the private key /srv/NAME.key and its certificate /srv/NAME.pem; ``more`` has the options of both."""
+        """Add a private key and a new certificate for it to a test host's files, as /srv/NAME.key and /srv/NAME.pem.
+
+        ``usage`` has the keyUsage bits, or is None to omit them. ``more`` may have ``start``, ``days``, ``issuer`` and
+        ``ca`` for the certificate, and ``mode``, ``uid`` and ``passphrase`` for the key file.
+        """
         certificate_options = {}
         for option in ("start", "days", "issuer", "ca"):
             if option in more:
@@ -232,9 +243,10 @@ def _plant_files(world: PlantedFleet, hosts: dict[str, HostFiles], anchor: objec
 
 
 def _plant_signing(world: PlantedFleet, files: HostFiles, anchor: object) -> None:
-    """Add a key with a signing certificate to a test host's files, and expect the audit to report it as archived.
+    """Prepare a policy violation for the audit to find: a test host's signing key that is also in the key archive.
 
-    ``anchor`` is the private key of the issuing CA. The key's archive record is added later, by ``_plant_vault``.
+    This adds the key and its certificate to ``files``, and the expected finding to ``world``. ``anchor`` is the private
+    key of the issuing CA. The key's archive record is added later, by ``_plant_vault``.
     """
     key = made.new_key()
     world.ids["signs"] = made.key_id_of(key)
@@ -245,7 +257,7 @@ def _plant_signing(world: PlantedFleet, files: HostFiles, anchor: object) -> Non
 
 
 def _write_blocklist(directory: Path, number: int) -> None:
-    """Write a badkeys blocklist that lists one compromised key, identified by the x coordinate of its public key."""
+    """Write a blocklist for badkeys, a detector of compromised keys, with the EC key whose public x is ``number``."""
     directory.mkdir(parents=True)
     data = number.to_bytes((number.bit_length() + 7) // 8, "big")
     (directory / "blocklist.dat").write_bytes(hashlib.sha256(data).digest()[:15] + b"\x01")
@@ -324,7 +336,7 @@ def _build_agent(name: str, days: int) -> RecordedAgent:
 
 
 def _build_record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Record:
-    """Return the first archive record of a key at ``HOST:PATH``, with the recovery group ``founders``."""
+    """Return fake archive metadata for a key at ``location`` (``HOST:PATH``) that three of ``agents`` can recover."""
     host, path = location.split(":")
     return Record(
         key_id=made.key_id_of(key),
@@ -342,7 +354,7 @@ def _build_record(key: object, location: str, agents: tuple[RecordedAgent, ...])
 
 
 def _add_group(world: PlantedFleet, host: str, agents: tuple[RecordedAgent, ...]) -> None:
-    """Configure these agents in the inventory as the recovery group ``founders`` of one host."""
+    """Edit the test inventory, so that three of these recovery agents are needed to recover the keys of ``host``."""
     path = world.folder / "inventory.json"
     listed = []
     for agent in agents:

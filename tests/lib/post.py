@@ -18,7 +18,7 @@ from keyops_agent import cli, dialogue, directory
 
 
 def code_of(agent) -> str:
-    """Return the authentication code that an agent reads out to a colleague on the telephone."""
+    """Return the 48-digit fingerprint of a recovery agent's keys, which colleagues verify by telephone."""
     return spoken_code.format_code(spoken_code.hash_agent(*directory.read(agent.folder).key_ids))
 
 
@@ -62,10 +62,10 @@ class Post:
         return result
 
     def call(self, caller: str) -> str:
-        """Return the code that a person would read out by telephone to authenticate their messages.
+        """Return the 48-digit code that the person ``caller`` reads out by telephone to authenticate their messages.
 
-        A code that was remembered for ``caller`` is preferred. Otherwise, it is computed from the keys of the current
-        or former recovery agent of that name.
+        A code that the test has stored for that person is preferred. Otherwise, it is the fingerprint of the keys of
+        the current or former recovery agent of that name.
         """
         people = [self.firm.people[name] for name in (*self.firm.list_present(), *self.firm.people)]
         code = self.codes.get(caller)

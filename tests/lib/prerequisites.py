@@ -125,7 +125,10 @@ def _can_create_namespaces() -> bool:
 
 
 def _tool_reports_available(name: str, argument: str) -> bool:
-    """Return whether a script in tests/tools reports the argument as available. Raise if the script itself fails."""
+    """Run the script ``tests/tools/NAME`` with one argument, and return whether it finds the tool that it looks for.
+
+    Exit status 0 means yes, and 3 means no. Any other status raises CalledProcessError.
+    """
     result = subprocess.run([CHECKOUT / "tests/tools" / name, argument], stdout=subprocess.DEVNULL, check=False)
     if result.returncode == UNAVAILABLE:
         return False

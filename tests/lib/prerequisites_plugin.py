@@ -33,7 +33,11 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _require_started_program(missing_programs: dict[str, str], event: str, arguments: tuple[Any, ...]) -> None:
-    """Skip a test that is about to start a missing program, directly or in the command line of a shell."""
+    """Skip the current test if it is about to start a missing program, directly or in the command line of a shell.
+
+    This is a hook for ``sys.addaudithook``, which passes ``event`` and ``arguments``. ``missing_programs`` maps each
+    missing program to its Debian package.
+    """
     if event != "subprocess.Popen":
         return
     command = [os.fsdecode(argument) for argument in arguments[1]]

@@ -43,7 +43,10 @@ _CAPABILITIES = {
 
 
 def run_role(cluster: Cluster, *arguments: str, **variables: object) -> str:
-    """Run the playbook ``vault`` with the root token, and return its output followed by its exit status."""
+    """Run the playbook that configures an OpenBao cluster as a key archive; return its output and exit status as text.
+
+    It logs in with the root token. ``arguments`` go to ansible-playbook, and ``variables`` are extra variables.
+    """
     admin = {"backend": "openbao", "url": cluster.nodes[0].url, "ca_cert": str(cluster.ca_cert)}
     file = cluster.folder / "variables.json"
     file.write_text(json.dumps({"keyops_vault_admin": admin, **variables}))
@@ -97,7 +100,10 @@ class PermissionTester:
         self._context = ssl.create_default_context(cafile=str(cluster.ca_cert))
 
     def bao(self, login: Login | None, *arguments: str, data: object = None) -> CommandResult:
-        """Run the ``bao`` command, and pass ``data`` as JSON on its standard input."""
+        """Run OpenBao's command line client with the token of ``login``, or without a token if that is None.
+
+        ``data``, if given, is passed as JSON on standard input. Return the exit status and the output.
+        """
         variables = {"BAO_ADDR": self._cluster.nodes[0].url, "BAO_CACERT": str(self._cluster.ca_cert)}
         if login:
             variables["BAO_TOKEN"] = login.token
@@ -154,7 +160,10 @@ class PermissionTester:
         return self._may(login, *requests[verb])
 
     def create(self, login: Login, path: str, cas: int = 0) -> bool:
-        """Write an object with check-and-set, as the collection does, and return whether the server allows it."""
+        """Write a test value to ``path`` in OpenBao as ``login``, and return whether the server's policy allows it.
+
+        ``cas`` is the version that the value must currently have (check-and-set, as the collection uses), or 0 if new.
+        """
         content = {"options": {"cas": cas}, "data": {"content": "bm90aGluZw==", "writer": login.name}}
         return self._may(login, "POST", f"data/{path}", content)
 

@@ -88,7 +88,10 @@ def pair_with_numbers(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
 
 
 def assert_no_leaks(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
-    """Assert that no part of a private key, nor the passphrase, is on a host, in the vault or in the plays' output."""
+    """Assert that no part of the test's private keys, nor their passphrase, is on ``hosts``, in the archive or logs.
+
+    ``scenario`` is the Molecule scenario's directory, which has these secrets, the archive and the plays' output.
+    """
     secrets: list[Secret] = []
     for path in sorted((scenario / "secrets/keys").glob("*.key")):
         passphrase = (scenario / "secrets/alice").read_text().strip()

@@ -89,7 +89,7 @@ class Site:
         return self.keys[-1]
 
     def use_token(self) -> None:
-        """Keep the keys that are declared from now on in a SoftHSM token."""
+        """Give the test host a SoftHSM token, which holds all keys that are added to its inventory from now on."""
         self.token = token_scene.Host(self.firm.scene, "mail1", ("ops",))
         self.token.machine.hosts = self.host.hosts
         self.host = self.token.machine
@@ -109,7 +109,7 @@ class Site:
         return open_vault({"backend": "sqlite", "path": str(self.firm.path)})
 
     def certify(self, key: str, path: Path, key_usage: str = "digitalSignature,keyAgreement") -> int:
-        """Have the CA issue a mail certificate, and return its serial number."""
+        """Issue an S/MIME certificate for the key file ``key``, write it to ``path``, and return its serial number."""
         path.parent.mkdir(exist_ok=True)
         extensions = ["basicConstraints=CA:FALSE", f"keyUsage=critical,{key_usage}", "extendedKeyUsage=emailProtection"]
         arguments = ["req", "-x509", "-key", key, "-CA", self.ca.certificate, "-CAkey", self.ca.key, "-days", 20]
@@ -146,9 +146,9 @@ class Site:
         shutil.copy(backup, self.firm.path)
 
     def roll_back(self) -> None:
-        """Simulate a vault rollback: back it up, log an event for another host, and restore the backup.
+        """Simulate a rollback of the key archive: back it up, log an event for another host, and restore the backup.
 
-        The controller has seen the event that is lost.
+        The Ansible controller has already seen the event that is lost in this way.
         """
         backup = self.back_up()
         self.firm.scene.generate(self.firm.scene.machine("other"), usage="signature")
@@ -160,7 +160,10 @@ class Site:
         return result["results"][-1]["key_id"]
 
     def remove_alone(self, **options: object) -> dict:
-        """Try to delete the inventory's keys with the module private_key alone, without naming any recovery agents."""
+        """Run the module private_key to delete all keys in the test host's inventory, and return its result.
+
+        Unlike the roles, this does not pass the list of recovery agents. ``options`` are further module options.
+        """
         items = [{**item, "state": "absent"} for item in key_options(self.keys, "private_key")]
         return self.host.run("private_key", keys=items, **options)
 
@@ -212,7 +215,10 @@ class Site:
         self.host.run("private_key", keys=delivered_keys(exports, rows, self.keys), recovery_groups=self.firm.groups())
 
     def search(self) -> dict:
-        """Search the host for keys as the playbooks compromise and retire_host do."""
+        """Return the keys and certificates that the module private_key_info finds in the test host's key directories.
+
+        The search is the one that the playbooks compromise and retire_host do.
+        """
         search = {"paths": [str(self.key_dir)], "contents": True}
         search["paths"] += [item["rotation_dir"] for item in self.keys if "rotation_dir" in item]
         keys = key_options(self.keys, "private_key_info")
@@ -223,7 +229,10 @@ class Site:
         return json.loads(json.dumps({**found.extra, "results": found.results, "not_looked_at": not_looked_at}))
 
     def compromise(self, **options: object) -> dict:
-        """Report keys as stolen with the module key_compromise, which bans them, and return its result."""
+        """Report keys as stolen with the module key_compromise, which bans their further use, and return its result.
+
+        ``options`` are further module options, which select the keys.
+        """
         common = {"reason": "stolen", "recovery_groups": self.firm.groups()}
         return self.firm.controller.run("key_compromise", **common, **options)
 
@@ -265,7 +274,10 @@ class Site:
         return outside.key_id(target.folder / "mail.key")
 
     def play(self, command: str, **variables: object) -> tuple[int, str]:
-        """Write the inventory, and run a command line, or a playbook with its arguments.
+        """Write the test host's inventory with additional ``variables``, and run a playbook.
+
+        ``command`` is a whole ansible-playbook command line, or the name of a playbook of the collection and its
+        arguments.
 
         Returns:
             The exit status, and the output in one line.
@@ -297,7 +309,7 @@ class Site:
         return done.returncode, " ".join(done.stdout.split())
 
     def _archiving(self) -> dict:
-        """Return the options that every archiving module needs."""
+        """Return the module options needed to archive a key, which name its owner and the recovery agents."""
         return {"key_owner": "owner", "recovery_groups": self.firm.groups()}
 
     def _revoke(self, text: str) -> dict:

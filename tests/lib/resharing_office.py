@@ -42,7 +42,7 @@ class Office:
         return [story.make_agent(self.scene.folder / "agents", name, "EC:P-256") for name in names]
 
     def group(self, agents, threshold):
-        """Return the recovery group ``office``, with these agents and this threshold, for ``recovery_groups``."""
+        """Return an entry of ``recovery_groups`` in which any ``threshold`` of ``agents`` can recover keys."""
         return {"name": "office", "threshold": threshold, "agents": [agent.option() for agent in agents]}
 
     def reshare(self, old, new, threshold, prover=None):
@@ -81,7 +81,10 @@ class Office:
             return [finding for finding in vault_facts.read_vault(vault, []).findings if finding.kind.id == "KL037"]
 
     def recover(self, agents, name):
-        """Recover the deleted host's key to the host ``name``, with approvals from the given agents."""
+        """Recover the archived key of the test's deleted host to the new host ``name``; return the module's result.
+
+        ``agents`` are the recovery agents who approve the request.
+        """
         host = self.scene.machine(name)
         request = self.scene.ask(host, [self.key_id], owner="gone")
         for agent in agents:

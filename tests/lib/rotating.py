@@ -121,9 +121,10 @@ class RotationHost:
         return bool(switched["changed"])
 
     def variables(self, controller: Path) -> dict:
-        """Write the task files that the playbook rotate needs to ``controller``, and return the playbook's variables.
+        """Write the task files for a key rotation playbook to the directory ``controller``; return its variables.
 
-        Certificates are issued by the example in rotation.md. Notifications append key IDs to the host's file ``told``.
+        One file issues certificates, and is the example in rotation.md. The other stands in for notifying services, and
+        appends the new key IDs to a file named ``told`` on the test host.
         """
         (controller / "certify.yml").write_text(_CERTIFY.search(_PAGE.read_text()).group(1))
         for name in ("ca.pem", "ca.key"):
@@ -220,7 +221,10 @@ class RotationHost:
         self.host.run("csr", keys=csr_items)
 
     def _archive(self, items: list[dict]) -> None:
-        """Archive the encryption keys among these inventory entries. Paths are recorded without ``.next``."""
+        """Archive the encryption keys among these inventory entries.
+
+        A replacement key in the file ``NAME.next`` is recorded under ``NAME``, its path after the rotation.
+        """
         paths = [item["key"] for item in items if item["usage"] == "key_agreement"]
         keys = [{"key": path, "place": path.removesuffix(".next")} for path in paths]
         if keys:

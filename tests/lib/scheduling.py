@@ -107,7 +107,11 @@ class ScheduleController:
     def apply(
         self, jobs: list[dict] | dict[str, list[dict]], *arguments: str, fails: bool = False, **variables: object
     ) -> str:
-        """Run the role schedule and return its output. ``jobs`` is a list, or a dictionary of lists by host name."""
+        """Install scheduled jobs with the role schedule, and return the output of ansible-playbook.
+
+        ``jobs`` is a list, or a dictionary of lists by host name. ``arguments`` go on the command line, and
+        ``variables`` into the play. Assert that the run fails if ``fails`` is true, and otherwise that it succeeds.
+        """
         named = jobs if isinstance(jobs, dict) else {"controller": jobs}
         directories = {}
         for name in ("library", "config", "state", "log", "metrics", "units"):
@@ -141,7 +145,7 @@ class ScheduleController:
         return done.stdout
 
     def start(self, name: str) -> subprocess.Popen:
-        """Start a job as its crontab does, without the jitter."""
+        """Start the named scheduled job as cron would, but without its random start delay, and return the process."""
         command = ["/usr/bin/python3", "-IB", self.folder / "library/keyops_job", "--now"]
         return subprocess.Popen(
             [*map(str, command), str(self.folder / "config" / f"{name}.json")],
@@ -160,7 +164,10 @@ class ScheduleController:
         return process
 
     def derive(self, name: str, **options: object) -> None:
-        """Create a job for the host mail1 without running the role: copy the configuration of the job ``minutely``."""
+        """Create the scheduled job ``name`` without running Ansible, by copying an installed test job's configuration.
+
+        The job ``minutely`` is copied, with the inventory of the test host mail1. ``options`` override its settings.
+        """
         configuration = json.loads((self.folder / "config/minutely.json").read_text())
         configuration["inventory"] = [str(self.folder / "mail1.yml")]
         (self.folder / f"config/{name}.json").write_text(json.dumps({**configuration, "name": name, **options}))
@@ -178,9 +185,10 @@ class ScheduleController:
         return (self.folder / "log" / name / f"{name}.log").read_text()
 
     def metric(self, name: str) -> dict[str, float]:
-        """Parse a job's metrics file with the Prometheus parser, and return the values by name without ``keyops_job_``.
+        """Parse a scheduled job's Prometheus metrics file, and return the values by metric name.
 
-        The value of the label ``digest`` is returned under that name.
+        The names lack their common prefix ``keyops_job_``. The additional entry ``digest`` has the value of the label
+        of that name, which is the digest of the audit log's latest event.
         """
         text = (self.folder / "metrics" / f"keyops_{name}.prom").read_text()
         check_as_promtool_does(text)

@@ -45,7 +45,7 @@ class Script:
     seen: list[tuple[str, dict | None]] = field(default_factory=list)
 
     def list_payloads(self, path: str) -> list[dict | None]:
-        """Return the JWS payloads of the HTTP requests for a path."""
+        """Return the JWS payload (None if empty) of each request that the fake ACME server got for a URL path."""
         return [payload for request_path, payload in self.seen if request_path == path]
 
 

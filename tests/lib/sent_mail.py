@@ -78,7 +78,10 @@ class Sender:
         return header + plain + attachment_header + attachment + b"--b%d--\r\n" % number
 
     def message(self, number: int, stranger: bool) -> tuple[bytes, bytes]:
-        """Return an S/MIME message and its plaintext. With ``stranger``, an unrelated recipient replaces the owner."""
+        """Return the test mail with this number, encrypted with S/MIME, and its plaintext.
+
+        With ``stranger``, it is encrypted to an unrelated certificate instead of one of the regular recipients.
+        """
         content = self.content(number)
         if number % SIGNED_INTERVAL == 0:
             signer = ["-signer", self.certificate, "-inkey", self.key]
@@ -95,7 +98,10 @@ class Sender:
         return openssl("cms", "-encrypt", "-binary", "-outform", form, *self._to(number, False), stdin=content), content
 
     def _to(self, number: int, stranger: bool) -> list:
-        """Return the ``openssl cms`` arguments that select the cipher, recipients and padding of a message."""
+        """Return the ``openssl cms`` arguments for the cipher, recipients and padding of the test mail ``number``.
+
+        With ``stranger``, an unrelated certificate replaces the regular recipient.
+        """
         recipient = self.stranger if stranger else self.recipients[number % len(self.recipients)]
         options = ["-recip", recipient]
         if number % 2 and b"rsaEncryption" in recipient.with_suffix(".txt").read_bytes():
@@ -115,7 +121,7 @@ def corrupt_message(message: bytes, number: int) -> bytes:
 
 
 def create_efs_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
-    """Create an NTFS image with an EFS file per certificate and cipher, and return the base64 plaintexts by path."""
+    """Create an NTFS image with one encrypted file per certificate and cipher; return base64 plaintexts by path."""
     files = []
     for certificate in certificates:
         for cipher in EFS_CIPHERS:

@@ -17,7 +17,10 @@ SEED = os.environ.get("KEYOPS_SEED") or "c6b91af71de2"  # any fixed text will do
 
 
 def times(sample: int, soaked: int | None = None) -> int:
-    """Return a repetition count: ``sample`` in ``make test``; ``soaked`` or ten times ``sample`` in ``make soak``."""
+    """Return how often to repeat a randomized test: ``sample`` times normally, and more in a long run (``make soak``).
+
+    A long run repeats it ``soaked`` times, or ten times ``sample`` if ``soaked`` is None.
+    """
     if soaked is None or FACTOR == 1:
         return sample * FACTOR
     return max(sample, soaked * FACTOR // 10)

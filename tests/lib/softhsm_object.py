@@ -28,7 +28,7 @@ _KEY_MATERIAL_ATTRIBUTES = (0x180, 0x11, *range(0x120, 0x129))
 
 
 def _parse_attributes(content: bytes) -> list[tuple[int, int, bytes]]:
-    """Parse an object file into the type, kind and value of each attribute."""
+    """Parse the file of a PKCS#11 object in SoftHSM; return each attribute's CKA number, data type code and value."""
     offset = 8
     attributes = []
     while offset < len(content):
@@ -45,7 +45,10 @@ def _parse_attributes(content: bytes) -> list[tuple[int, int, bytes]]:
 
 
 def _encode_object(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
-    """Encode a generation number and attributes as an object file."""
+    """Return the content of the file in which SoftHSM stores a PKCS#11 object.
+
+    ``generation`` is the file's leading change counter. Each attribute is its CKA number, data type code and value.
+    """
     parts = [generation]
     for attribute_type, kind, value in attributes:
         parts.append(attribute_type.to_bytes(8, "big"))
@@ -58,7 +61,7 @@ def _encode_object(generation: bytes, attributes: list[tuple[int, int, bytes]]) 
 
 
 def erase_key_material(path: Path) -> bool:
-    """Erase the key material in an object file if it holds a private key, and return whether it holds one."""
+    """Empty the key values in a SoftHSM object's file if it holds a private key, and return whether it holds one."""
     content = path.read_bytes()
     attributes = _parse_attributes(content)
     assert _encode_object(content[:8], attributes) == content

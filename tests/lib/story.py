@@ -106,7 +106,9 @@ class Machine:
     hosts: list[str] = field(default_factory=list)
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
-        """Run a module as its action plugin does, and return the task's result.
+        """Run an Ansible module and its action plugin's logic for this simulated host, and return the task's result.
+
+        ``options`` are the module's options, and ``transport`` is the name of the simulated connection plugin.
 
         Raises:
             KeyopsError: The error that the user would see. A HostFailed is converted back to its original class.
@@ -123,7 +125,9 @@ class Machine:
         policy = params.pop("policy", None)
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> HostReply:
-            """Simulate the controller's call of one step of the module on the host, and return the host's reply.
+            """Simulate one of the calls that an action plugin makes to its module on the host, and return the reply.
+
+            ``step`` names the part of the module's work to do, or is None for its default action.
 
             Args:
                 relay: The data that the controller sends with the step. It passes through JSON, as in Ansible.
@@ -231,7 +235,10 @@ class Agent:
         return entry
 
     def make_post_quantum_key(self, **more: object) -> dict:
-        """Generate the agent's ML-KEM key and its certificate as the role agent does, and return the result."""
+        """Generate the recovery agent's ML-KEM key and its certificate, and return the module's result.
+
+        ``more`` has ``check_mode`` or further options of the module agent_post_quantum_key.
+        """
         own = {"signing_key": str(self.folder / "signing.key"), "signing_certificate": str(self.folder / "signing.pem")}
         files = {"key": str(self.folder / "post-quantum.key"), "certificate": str(self.folder / "post-quantum.pem")}
         check_mode = bool(more.pop("check_mode", False))
@@ -242,11 +249,14 @@ class Agent:
 
     @property
     def wraps(self) -> bool:
-        """Whether the agent has a wrapping certificate, which is needed to archive keys from tokens."""
+        """Whether the recovery agent has a key wrapping certificate, needed to archive keys from PKCS#11 tokens."""
         return (self.folder / "wrapping.pem").exists()
 
     def approve(self, vault_path: Path, request_id: str, owner: str, **more: object) -> dict:
-        """Approve a recovery request on the agent's machine."""
+        """As this recovery agent, approve a request to recover archived keys of ``owner``; return the module's result.
+
+        ``vault_path`` is the key archive's file. ``more`` has further options of the module recovery_approval.
+        """
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         keys = self._build_key_options()
         options: dict = {"request_id": request_id, "expected_owner": owner, "agent": self.name, **keys, **more}
@@ -257,7 +267,11 @@ class Agent:
         return machine.run("recovery_approval", **options)
 
     def lift(self, vault_path: Path, key_id: str, freeze_id: str, **more: object) -> dict:
-        """As this recovery agent, approve lifting the block ``freeze_id`` that prevents an archived key's recovery."""
+        """As this recovery agent, vote to make a blocked archived key recoverable again; return the module's result.
+
+        ``freeze_id`` identifies the block, and ``vault_path`` is the key archive's file. ``more`` has further options
+        of the module freeze_lift.
+        """
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         options: dict = {"key_id": key_id, "freeze_id": freeze_id, "reason": "a test", "agent": self.name, **more}
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
@@ -265,30 +279,47 @@ class Agent:
         return machine.run("freeze_lift", **options)
 
     def hand_over(self, vault_path: Path, successor: Agent, **more: object) -> dict:
-        """As a departing recovery agent, pass all secret shares of archived keys on to a successor."""
+        """As a departing recovery agent, pass all secret shares of archived keys on to a successor.
+
+        Run the module share_handover on the archive file ``vault_path``, with the further options ``more``, and return
+        its result.
+        """
         return self._run("share_handover", vault_path, successor=successor.option(), **more)
 
     def take_over(self, vault_path: Path, predecessor: Agent, **more: object) -> dict:
-        """As a new recovery agent, accept the secret shares that the departing agent ``predecessor`` has passed on."""
+        """As a new recovery agent, accept the secret shares that the departing agent ``predecessor`` has passed on.
+
+        Run the module share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
+        its result.
+        """
         return self._run("share_takeover", vault_path, predecessor=predecessor.name, **more)
 
     def decide(self, vault_path: Path, decision_id: str, **more: object) -> dict:
-        """As this recovery agent, approve a vote, such as on destroying archived keys or releasing a legal hold."""
+        """As this recovery agent, vote for the proposal ``decision_id``, such as to destroy archived keys.
+
+        Run the module decision_approval on the archive file ``vault_path``, with the further options ``more``, and
+        return its result.
+        """
         machine = Machine(self.name, self.folder, vault_path, store=self.card)
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
         own = {"agent": self.name, "signing_key": self._place("signing"), **pin}
         return machine.run("decision_approval", decision_id=decision_id, **own, **more)
 
     def repair(self, vault_path: Path, lost: Agent, recipient: Agent, successor: Agent, **more: object) -> dict:
-        """As this recovery agent, help to rebuild the secret shares of the agent ``lost`` for ``successor``.
+        """As this recovery agent, supply their secret shares so that those of the agent ``lost`` can be recomputed.
 
-        ``recipient`` is the agent who collects the contributions and reconstructs the shares.
+        ``recipient`` is the agent who receives the shares from enough agents, and computes the missing ones for the new
+        agent ``successor``. Run the module share_repair on the archive file ``vault_path``, with the further options
+        ``more``, and return its result.
         """
         people = {"lost": lost.name, "recipient": recipient.name, "successor": successor.option()}
         return self._run("share_repair", vault_path, **people, **more)
 
     def reshare(self, vault_path: Path, group: dict, recipient: Agent, prover: Agent, **more: object) -> dict:
-        """As this recovery agent, help to create new secret shares for other agents or another threshold.
+        """As this recovery agent, supply their secret shares so that each secret can be split anew for a changed group.
+
+        Run the module share_repair on the archive file ``vault_path``, with the further options ``more``, and return
+        its result.
 
         Args:
             group: The new definition of the recovery group, as in ``recovery_groups``.
@@ -299,15 +330,26 @@ class Agent:
         return self._run("share_repair", vault_path, **people, **more)
 
     def take_new_share(self, vault_path: Path, group: str = "office", **more: object) -> dict:
-        """As this recovery agent, accept the new secret shares created when the group's agents or threshold changed."""
+        """As this recovery agent, accept the new secret shares created when the group's agents or threshold changed.
+
+        Run the module share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
+        its result.
+        """
         return self._run("share_takeover", vault_path, group=group, **more)
 
     def prove(self, vault_path: Path, **more: object) -> dict:
-        """As this recovery agent, prove the ability to still decrypt their secret shares of the archived keys."""
+        """As this recovery agent, prove the ability to still decrypt their secret shares of the archived keys.
+
+        Run the module agent_proof on the archive file ``vault_path``, with the further options ``more``, and return its
+        result.
+        """
         return self._run("agent_proof", vault_path, **more)
 
     def _run(self, module: str, vault_path: Path, **more: object) -> dict:
-        """Run a module on the agent's machine, with the agent's name, keys and PINs as options."""
+        """Run an Ansible module as this recovery agent on the key archive's file ``vault_path``, and return its result.
+
+        The module's options are the agent's name, keys and PINs, and those in ``more``.
+        """
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         keys = self._build_key_options()
         pins = {f"{name}_pin": self.card.pins["pin"] for name in keys} if self.card else {}
@@ -408,7 +450,10 @@ class Scene:
         return host.run("private_key", keys=[key])["results"][0]["key_id"]
 
     def archive(self, host: Machine, name: str = "mail.key", **options: object) -> dict:
-        """Archive one key of a host. The option ``item`` adds members to the key's entry in ``keys``."""
+        """Archive the host's key file ``name`` with the module key_archive, and return the module's result.
+
+        ``options`` are further module options, except for ``item``, a dictionary of further options for this key.
+        """
         item_options = options.pop("item", {})
         item = {"key": str(host.folder / name), **item_options}
         options = {"key_owner": host.name, "recovery_groups": self.groups(), **options}
@@ -429,7 +474,10 @@ class Scene:
         return host.run("recovery_request", keys=keys, **options)["request_id"]
 
     def recover(self, host: Machine, request_id: str, key_id: str, name: str = "mail.key", **options: object) -> dict:
-        """Recover a key into a file on a host. The option ``item`` adds members to the key's entry in ``keys``."""
+        """Restore the archived key ``key_id`` to the host's file ``name`` under an approved request; return the result.
+
+        ``options`` go to the module key_recovery, except for ``item``, a dictionary of further options for this key.
+        """
         item_options = options.pop("item", {})
         item = {"key_id": key_id, "key": str(host.folder / name), **item_options}
         return host.run("key_recovery", request_id=request_id, keys=[item], **options)
@@ -443,5 +491,5 @@ def create_scene(folder: Path, agents: int = 3) -> Scene:
 
 
 def add_record(vault: Vault, new: Record) -> Record:
-    """Store one revision of an archive record, and return the record with its revision number."""
+    """Store ``new`` as the next version of an archived key's metadata, and return it with its version number."""
     return records.add_many(vault, [new])[new.key_id]

@@ -47,7 +47,7 @@ class TokenHost:
         return {name: value for name, value in item.items() if value is not None}
 
     def params(self, *items: dict, module: object = private_key) -> dict:
-        """Return a module's validated options, as its host side receives them."""
+        """Return an Ansible module's validated options, with defaults filled in and ``items`` as ``keys``."""
         validated = ArgumentSpecValidator(module.ARGUMENT_SPEC).validate(  # type: ignore[attr-defined]
             {"keys": list(items), "state_dir": str(self.state)}
         )
@@ -55,15 +55,18 @@ class TokenHost:
         return dict(validated.validated_parameters)
 
     def run(self, *items: dict, check: bool = False, step: str | None = None, relay: object = None) -> dict:
-        """Run the module private_key for these keys, and return its result or its error's class and message.
+        """Run the module private_key with ``items`` as its keys; return its result, or its error's class and message.
 
-        ``check`` selects check mode. ``step`` names a step of the module, and ``relay`` is the data that the
-        controller would send with it.
+        ``check`` selects check mode. The action plugin may call the module several times per task: ``step`` names the
+        call (None for the default action), and ``relay`` is the data that the plugin would send with it.
         """
         return self.store.call("private_key", check, step, relay, **self.params(*items))
 
     def csr(self, *items: dict, check: bool = False) -> dict:
-        """Run the host side of the module csr, and return its result or its error's class and message."""
+        """Run the module csr with ``items`` as its keys; return its result, or its error's class and message.
+
+        ``check`` selects check mode.
+        """
         return self.store.call("csr", check, **self.params(*items, module=csr))
 
     def archived(self, row: dict) -> None:

@@ -68,7 +68,11 @@ def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -
 
 
 def _serve() -> None:
-    """Fork a process for each JSON line on standard input, and print its exit status, output and CPU time."""
+    """Run Python code on request, each time in a forked process, until standard input ends.
+
+    Each input line is a JSON list of the code, its input and its environment. Each output line is a JSON list of the
+    exit status, standard output, standard error and CPU time.
+    """
     for line in iter(sys.stdin.readline, ""):
         code, stdin, environment = json.loads(line)
         with ExitStack() as stack:
@@ -90,7 +94,9 @@ def _serve() -> None:
 
 
 def _execute_in_child(code: str, environment: dict[str, str], files: list[IO[str]]) -> None:
-    """Execute the code in the forked process, and report the modules that the server should import for later ones.
+    """Execute Python code in this forked process, with the given environment and redirected standard streams.
+
+    Also list the Python modules that it imported, so that the parent can preload them for later forks.
 
     Args:
         files: The files for standard input, standard output, standard error and the names of the imported modules.

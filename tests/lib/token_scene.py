@@ -104,7 +104,10 @@ class Host:
         assert self.store.run(["softhsm2-util", "--delete-token", "--token", name]).returncode == 0
 
     def key(self, label: str | None, token: str = "ops", **more: object) -> dict:
-        """Return an entry for a module's option ``keys``, with the PKCS#11 URI and PIN of the key with this label."""
+        """Return an entry for a module's option ``keys``, with the PKCS#11 URI and PIN of the key with this label.
+
+        If ``label`` is None, the URI names only the token. ``more`` has further options for the entry.
+        """
         parts = {"object": label} if label else {}
         return {"key": self.store.uri(quote(token), **parts), "pin": self.pin, **more}
 
@@ -208,7 +211,7 @@ def create_wrapping_agents(
 def archive_as_another_token(
     scene: story.Scene, wrapping: str, owner: str = "Zoë's mail", instead_of: bytes | None = None
 ) -> bytes:
-    """Archive a new key as a token with the given wrapping mechanism would, and return its DER public key.
+    """Archive a new key as if a token had exported it with the mechanism ``wrapping``; return its DER public key.
 
     The collection's own code builds and stores the archive. The token is simulated, because no available token wraps
     in this way.

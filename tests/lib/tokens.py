@@ -93,8 +93,9 @@ class Store:
     ) -> dict:
         """Run the Ansible module ``flow`` with these tokens, and return its result or its error's class and message.
 
-        ``check`` selects check mode. ``step`` names a step of the module, and ``relay`` is the data that the
-        controller would send with it.
+        ``params`` are the module's options, and ``check`` selects check mode. The action plugin may call a module
+        several times per task: ``step`` names the call (None for the default action), and ``relay`` is the data that
+        the plugin would send with it.
         """
         return self.python(_CHILD, module=f"_tasks.{flow}", params=params, check=check, step=step, relay=relay)
 
@@ -222,7 +223,10 @@ def _stop_slot_daemon(enter: list[str]) -> None:
 
 @contextmanager
 def tpm(folder: Path) -> Iterator[Store]:
-    """Start a TPM 2.0 (swtpm) and tpm2-abrmd on a private message bus, and yield an empty tpm2-pkcs11 store."""
+    """Start an emulated TPM 2.0 (swtpm), and yield the configuration of its PKCS#11 library, which has no token yet.
+
+    Its resource manager (tpm2-abrmd) runs on a private D-Bus, and its state is in ``folder``.
+    """
     prerequisites.require(
         "swtpm", "tpm2-abrmd", "dbus", "libtpm2-pkcs11-1", "libtss2-tcti-swtpm0", "libtss2-tcti-tabrmd0"
     )
@@ -292,7 +296,7 @@ def _is_port_open(port: int) -> bool:
 
 
 def _find_two_free_ports() -> int:
-    """Return the first of two consecutive free ports. swtpm's control channel is expected on the second."""
+    """Return the first of two consecutive free TCP ports, which the TPM emulator needs for commands and for control."""
     for _attempt in range(50):
         # This range is below the system's ephemeral ports.
         port = secrets.choice(range(10_000, 32_000))

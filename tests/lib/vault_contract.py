@@ -44,12 +44,14 @@ class VaultContract:
     many = 1101
 
     def test_creates_and_reads_back(self, vault):
+        """Objects that are created in a storage backend exist afterwards, and are read back unchanged."""
         objects = {f"records/{KEY}/1": b"one", "events/000000000001": b"", f"sealed/{KEY}": bytes(range(256)) * 40}
         assert vault.create(objects) == frozenset(objects)
         assert vault.read(objects) == objects
         assert vault.exists(objects) == frozenset(objects)
 
     def test_never_changes_what_exists(self, vault):
+        """Creating an object at an existing path leaves the old content, and ``create`` reports only the new paths."""
         vault.create({"events/1": b"first"})
         assert vault.create({"events/1": b"second", "events/2": b"new"}) == {"events/2"}
         assert vault.create({"events/1": b"third"}) == frozenset()
@@ -83,6 +85,7 @@ class VaultContract:
         assert vault.list("records/b/", after="events/1") == paths[-1:]
 
     def test_destroyed_names_stay_taken(self, vault):
+        """A destroyed object cannot be read, but its path is still listed and cannot be used for a new object."""
         vault.create({"sealed/a": b"secret", "sealed/b": b"other"})
         vault.destroy(["sealed/a", "sealed/c"])
         vault.destroy(["sealed/a"])

@@ -72,7 +72,10 @@ def validate_run(job: Job, status: int, statistics: dict, previous_head: dict | 
 
 
 def get_event_log_head(statistics: dict) -> dict | None:
-    """Return the number and digest of the event log's latest event from a run's statistics, or None."""
+    """Return the number and digest of the audit log's latest event, from the statistics of a playbook run.
+
+    The result is None if the run did not report such an event.
+    """
     verification = statistics.get("log") or {}
     return verification.get("head")
 

@@ -158,10 +158,11 @@ class Job:
         return statistics
 
     def _read_head(self) -> dict | None:
-        """Return the number and digest of the event log's last event, or None unless the run's last log check passed.
+        """Return the number and digest of the audit log's latest event, as the job's playbook last verified it.
 
-        They are read from the file in which the modules record IDs (``ids.jsonl``), because Ansible may have masked
-        parts of the callback plugin's copy.
+        The result is None if the playbook did not verify the log, or its last verification failed. The values are read
+        from ``ids.jsonl``, a file that the modules write, because Ansible may have masked parts of the task results
+        that its callback plugins see.
         """
         try:
             if not self.id_file.exists():
@@ -263,7 +264,10 @@ def write_log_line(log: TextIO, text: str) -> None:
 
 
 def read_secrets(job: Job) -> dict[str, str]:
-    """Return the secret variables from the job's environment file, or from systemd's credential with a copy of it."""
+    """Return the secret environment variables of a scheduled job, or an empty dictionary if it has no file of them.
+
+    If the job is configured to use systemd credentials, the copy of that file that systemd provides is read instead.
+    """
     environment_file = job.options["environment_file"]
     if not environment_file:
         return {}
