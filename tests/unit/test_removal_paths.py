@@ -316,7 +316,7 @@ def test_only_private_key_authorizes_with_a_confirmation():
 def test_only_removal_check_supplies_the_confirmation():
     senders = set()
     for file, source in _read_sources().items():
-        if re.search(r"(call|send)\(\s*(\"confirmed\"|[\w.]*CONFIRMED\b)", source):
+        if re.search(r"(call|send)\(\s*(\"confirmed\"|(\w+\.)*CONFIRMED\b)", source):
             senders.add(file)
     controller = "plugin_utils/_tasks/private_key.py"
     assert senders == {controller}
