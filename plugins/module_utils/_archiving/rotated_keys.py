@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Find and examine the old keys (predecessors) that rotations have left, so that they follow a change of agents.

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """The CRL of a CA (RFC 5280 section 5), as ``crl.pem`` and ``crl.der`` in the directory of its records.

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Compute and verify the MAC of a PKCS#12 file: the classic MAC (RFC 7292 section 5.1) or PBMAC1 (RFC 9879).

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """CSRs for keys that cannot sign, signed by another key of the same owner (RFC 9883).

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Unwrap the content key of a key agreement recipient: ECDH, then a key derivation function, then a key wrap.

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Parse the recipients of a CMS message (RFC 5652 section 6.2, RFC 4055, RFC 5753, RFC 8418) and its other small parts.

@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Convert unencrypted traditional keys to PKCS#8: PKCS#1 (RFC 8017 A.1.2), SEC1 (RFC 5915) and OpenSSL's DSA."""
