@@ -16,7 +16,6 @@ from __future__ import annotations
 import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
     ExaminedKey,
     examine_keys,
@@ -85,6 +84,9 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     predecessors: list[tuple[int, ExaminedKey]] = []
     if task.params["predecessors"]:
         key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
+        # Imported here: few tasks ask for predecessors.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
+
         predecessors, problems = rotated_keys.examine_predecessors(task, key_ids)
         warnings += problems
 

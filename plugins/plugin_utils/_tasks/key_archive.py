@@ -34,7 +34,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
@@ -197,6 +196,9 @@ def _add_predecessors(
     items = list(task.params["keys"])
     rows = list(reply.results)
     for predecessor in reply.relay.get("predecessors", ()):
+        # Imported here: few runs have predecessors, and it would add about 30 ms to every run of provision.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
+
         current_item = task.params["keys"][predecessor["index"]]
         items.append(
             rotated_keys.build_predecessor_item(current_item, predecessor["row"]["key"], predecessor["certificate"])

@@ -50,7 +50,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
@@ -183,6 +182,9 @@ def _confirm_removals(
     """
     unconfirmed = _read_unconfirmed(reply)
     if unconfirmed:
+        # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
         reply = task.call(protocol.CONFIRMED, request)
