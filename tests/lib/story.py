@@ -295,7 +295,7 @@ class Agent:
         return self._run("share_takeover", vault_path, predecessor=predecessor.name, **more)
 
     def decide(self, vault_path: Path, decision_id: str, **more: object) -> dict:
-        """As this recovery agent, vote for the proposal ``decision_id``, such as to destroy archived keys.
+        """As this recovery agent, vote for the decision ``decision_id``, such as to destroy archived keys.
 
         Run the module decision_approval on the archive file ``vault_path``, with the further options ``more``, and
         return its result.

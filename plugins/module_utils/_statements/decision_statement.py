@@ -91,7 +91,7 @@ class Decision(Statement):
     requester_certificate: bytes = field(repr=False)
 
     def validate(self, version: int) -> None:
-        """Raise FormatError if a proposal to the agents has an unknown purpose, or expires before its creation."""
+        """Raise FormatError if a decision of the agents has an unknown purpose, or expires before its creation."""
         if self.purpose not in PURPOSES:
             raise FormatError("decision: its purpose is unknown")
         if times.parse(self.created) >= times.parse(self.expires):
@@ -112,10 +112,10 @@ class DecisionApproval(Statement):
 
 
 def build_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Bundle the recovery agents' signed approvals of a proposal with the conditions under which they count.
+    """Bundle the recovery agents' signed approvals of a decision with the conditions under which they count.
 
-    A proposal is, for example, to destroy archived keys. ``approvals`` has the DSSE envelopes by agent ID. An approval
-    must name this proposal, and must not be from its requester. Nothing is verified yet.
+    A decision is, for example, to destroy archived keys. ``approvals`` has the DSSE envelopes by agent ID. An approval
+    must name this decision, and must not be from its requester. Nothing is verified yet.
     """
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
     requester_id = key_id_of_certificate(decision.requester_certificate)
@@ -123,13 +123,13 @@ def build_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Seq
 
 
 def dump_pages(targets: Sequence[Target]) -> list[bytes]:
-    """Serialize the keys that a proposal to the agents is about, sorted by key ID, as JSON pages of limited size."""
+    """Serialize the keys that a decision of the agents is about, sorted by key ID, as JSON pages of limited size."""
     sorted_targets = sorted(targets, key=lambda target: target.key_id)
     return [_Page(tuple(page)).dump() for page in _split_into_pages(sorted_targets)]
 
 
 def _split_into_pages(targets: Iterable[Target]) -> Iterator[list[Target]]:
-    """Split the keys that a proposal to the agents is about into pages with limited numbers of keys and digests."""
+    """Split the keys that a decision of the agents is about into pages with limited numbers of keys and digests."""
     page: list[Target] = []
     digest_count = 0
     for target in targets:
@@ -144,7 +144,7 @@ def _split_into_pages(targets: Iterable[Target]) -> Iterator[list[Target]]:
 
 
 def read_page(data: bytes, digest: str) -> list[Target]:
-    """Check one JSON page of a proposal's list of affected keys against its digest, and return the keys.
+    """Check one JSON page of a decision's list of affected keys against its digest, and return the keys.
 
     Raises:
         RequestMismatch: The page does not match the digest.
@@ -156,7 +156,7 @@ def read_page(data: bytes, digest: str) -> list[Target]:
 
 
 def build(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
-    """Build an unsigned proposal for the recovery agents to vote on, such as to destroy these archived keys.
+    """Build an unsigned decision for the recovery agents to vote on, such as to destroy these archived keys.
 
     ``purpose`` names the proposed action, and ``certificate`` is the requester's DER certificate.
     """
@@ -176,9 +176,9 @@ def build(purpose: str, targets: Sequence[Target], reason: str, expires: str, ce
 
 
 def verify(envelope: bytes, decision_id: str) -> Decision:
-    """Verify the ID and the requester's signature of a proposal that the recovery agents vote on, and return it.
+    """Verify the ID and the requester's signature of a decision that the recovery agents vote on, and return it.
 
-    ``envelope`` is the proposal's DSSE envelope, and ``decision_id`` its expected digest.
+    ``envelope`` is the decision's DSSE envelope, and ``decision_id`` its expected digest.
 
     Raises:
         RequestMismatch: The decision has another ID.
@@ -196,6 +196,6 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
 
 
 def require_unexpired(decision: Decision) -> None:
-    """Raise RequestExpired if a proposal that the recovery agents vote on has expired."""
+    """Raise RequestExpired if a decision that the recovery agents vote on has expired."""
     if times.now() >= times.parse(decision.expires):
         raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")

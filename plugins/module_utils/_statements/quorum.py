@@ -77,7 +77,7 @@ def count_votes(
     decided, and ``poll`` does not exclude the agent (as it does a requester). Each signing key has one vote.
 
     Args:
-        granted: Agents who count without an approval, such as the author of a proposal that the caller has verified.
+        granted: Agents who count without an approval, such as the author of a decision that the caller has verified.
         accept: A further condition on a valid statement. It returns the vote to record, or None to reject it.
         report: Receives the agent and the error for each approval that does not verify or is about something else.
     """

@@ -42,9 +42,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """On a recovery agent's machine, test that their key shares can be decrypted, or sign their vote for a proposal.
+    """On a recovery agent's machine, test that their key shares can be decrypted, or sign their vote for a decision.
 
-    ``task.step`` selects the action. A proposal is, for example, to destroy archived keys or old shares.
+    ``task.step`` selects the action. A decision is, for example, to destroy archived keys or old shares.
     """
     if task.step == protocol.CHECK.name:
         return _check_layers(task)
@@ -54,7 +54,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, None]:
-    """Verify a proposal about archived keys, such as to destroy them, and sign the recovery agent's approval of it.
+    """Verify a decision about archived keys, such as to destroy them, and sign the recovery agent's approval of it.
 
     An agent who has had several encryption keys has an ID for each. One approval is signed for each ID that has not
     approved yet.

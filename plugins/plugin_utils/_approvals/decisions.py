@@ -55,9 +55,9 @@ class Hold(_OptionalHold):
 
 
 def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Target]) -> None:
-    """Store a signed proposal on which recovery agents will vote, such as one to destroy archived keys.
+    """Store a signed decision on which recovery agents will vote, such as one to destroy archived keys.
 
-    ``envelope`` is the signed proposal. ``targets``, the keys that it concerns, are stored first, split into pages.
+    ``envelope`` is the signed decision. ``targets``, the keys that it concerns, are stored first, split into pages.
     """
     pages = decision_statement.dump_pages(targets)
     vault.create({paths.decision(canonical.hash_bytes(page)): page for page in pages})
@@ -65,17 +65,17 @@ def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Ta
 
 
 def read(vault: Vault, decision_id: str) -> Decision:
-    """Read a proposal on which recovery agents vote, such as to destroy archives, and verify its ID and signature.
+    """Read a decision on which recovery agents vote, such as to destroy archives, and verify its ID and signature.
 
     Raises:
-        ObjectNotFound: The vault has no proposal with this ID.
-        RecoveryError, FormatError: The stored proposal has another ID, or its requester did not sign it.
+        ObjectNotFound: The vault has no decision with this ID.
+        RecoveryError, FormatError: The stored decision has another ID, or its requester did not sign it.
     """
     return decision_statement.verify(read_envelope(vault, decision_id), decision_id)
 
 
 def read_envelope(vault: Vault, decision_id: str) -> bytes:
-    """Return the signed bytes of a proposal on which recovery agents vote, unverified; or raise ObjectNotFound."""
+    """Return the signed bytes of a decision on which recovery agents vote, unverified; or raise ObjectNotFound."""
     path = paths.decision(decision_id)
     objects = vault.read([path])
     if not objects:
@@ -87,7 +87,7 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
 
 
 def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
-    """Yield the keys that a proposal to the recovery agents concerns, such as keys whose archives are to be destroyed.
+    """Yield the keys that a decision of the recovery agents concerns, such as keys whose archives are to be destroyed.
 
     The list is stored in pages, and each is yielded after its digest has been verified.
     """
@@ -100,7 +100,7 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
 
 
 def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
-    """Read the recovery agents' signed votes on a proposal, such as to destroy archived keys, without verifying them.
+    """Read the recovery agents' signed votes on a decision, such as to destroy archived keys, without verifying them.
 
     Args:
         valid: By key ID, the revisions of the archive record. The votes of all agents that they name are read.
@@ -121,7 +121,7 @@ def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
-    """Return whether enough recovery agents have voted for a proposal about a key, such as to destroy its archive.
+    """Return whether enough recovery agents have voted for a decision about a key, such as to destroy its archive.
 
     Each of these revisions of the key's archive record needs the quorum of one of its recovery groups. Without any
     revision, the result is False.
@@ -137,7 +137,7 @@ def _has_approving_group(poll: Poll, revision: Record) -> bool:
 
 
 def describe_missing_approvals(poll: Poll, revisions: Sequence[Record]) -> str:
-    """Describe which recovery agents must still vote for a proposal about a key, such as to destroy its archive.
+    """Describe which recovery agents must still vote for a decision about a key, such as to destroy its archive.
 
     The text covers the first revision of the key's archive record that has no quorum. Any one of its groups suffices.
     """
@@ -162,7 +162,7 @@ def _describe_awaited_agents(poll: Poll, group: RecordedGroup) -> str:
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store a recovery agent's signed vote (``envelope``) for a proposal, such as one to destroy archived keys."""
+    """Store a recovery agent's signed vote (``envelope``) for a decision, such as one to destroy archived keys."""
 
     def path_of(name: str, number: int) -> str:
         """Return the vault path of the vote with this sequence number by the recovery agent whose ID is ``name``."""
@@ -233,8 +233,8 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return the keys whose archive is marked for destruction and approved for it by a quorum of recovery agents.
 
-    Each key ID maps to the ID of the approved proposal. A key is left out if it is under a legal hold, or if one was
-    placed after the proposal was made.
+    Each key ID maps to the ID of the approved decision. A key is left out if it is under a legal hold, or if one was
+    placed after the decision was made.
     """
     marks = destroyed_archives.read_decision_ids(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
@@ -250,10 +250,10 @@ def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[
 
 
 def _find_approved_targets(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
-    """Return the (proposal ID, key ID) pairs for which a quorum of the key's recovery agents has voted.
+    """Return the (decision ID, key ID) pairs for which a quorum of the key's recovery agents has voted.
 
-    Only proposals with this ``purpose`` count: ``destroy`` an archive, or ``lift_hold`` to release its legal holds.
-    Each pair maps to the number of legal holds that the key had when the proposal was made.
+    Only decisions with this ``purpose`` count: ``destroy`` an archive, or ``lift_hold`` to release its legal holds.
+    Each pair maps to the number of legal holds that the key had when the decision was made.
     """
     keys_by_decision: dict[str, set[str]] = {}
     for decision_id, key_id in pairs:

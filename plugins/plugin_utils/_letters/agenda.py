@@ -267,7 +267,7 @@ class _AgendaBuilder:
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
     def add_open_requests(self) -> None:
-        """Add the recovery requests and other proposals that await the recovery agents' approval to the to-do list.
+        """Add the recovery requests and decisions that await the recovery agents' approval to the to-do list.
 
         Each agent who has yet to approve gets a letter (a task file). Agents authenticate it with a code that they hear
         by telephone. That code is not shown to the operator: any holder of a vault credential can store a request, so
@@ -302,11 +302,11 @@ class _AgendaBuilder:
             )
 
     def _add_vote(self, row: OpenRow, step_name: str, key_ids: Sequence[str], title: str, playbook: str) -> None:
-        """Add a recovery request or other proposal to the to-do list, with a task letter to each agent yet to approve.
+        """Add a recovery request or a decision to the to-do list, with a task letter to each agent yet to approve.
 
         Args:
             row: The request's ID, the number of approvals that it still needs, and the awaited recovery agents.
-            step_name: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on another proposal.
+            step_name: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on a decision.
             title: The request's name in messages.
             playbook: The playbook and arguments to run once it is approved.
         """
@@ -426,7 +426,7 @@ class _AgendaBuilder:
                 self.agenda.codes[decision_id] = "destroying old shares"
 
     def _read_target_key_ids(self, decision_id: str) -> list[str]:
-        """Return the IDs of the archived keys affected by a proposal on which the recovery agents vote."""
+        """Return the IDs of the archived keys affected by a decision on which the recovery agents vote."""
         decision = decisions.read(self._vault, decision_id)
         key_ids: list[str] = []
         for page in decisions.read_targets(self._vault, decision):

@@ -115,7 +115,7 @@ def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: 
 
 
 def _read_named_digests(vault: Vault, decision_id: str) -> set[str]:
-    """Return the digests of the encrypted keys and secret shares listed in a proposal on which recovery agents vote."""
+    """Return the digests of the encrypted keys and secret shares listed in a decision on which recovery agents vote."""
     decision = decisions.read(vault, decision_id)
     digests: set[str] = set()
     for page in decisions.read_targets(vault, decision):

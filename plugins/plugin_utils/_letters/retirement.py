@@ -84,7 +84,7 @@ def _build_retirement(
 ) -> ShareRetirement:
     """Describe a proposed destruction of old secret shares, on which the recovery agents must vote.
 
-    The result has the affected keys, the agents who hold the replacement shares, and the ID of the proposal if one is
+    The result has the affected keys, the agents who hold the replacement shares, and the ID of the decision if one is
     already stored. ``named_digests`` has the digests of the replacement shares, by key ID.
     """
     successor_ids = set()
@@ -104,9 +104,9 @@ def _build_retirement(
 
 
 def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]]) -> str | None:
-    """Return the ID of the newest unexpired proposal for the recovery agents' vote that covers these shares, or None.
+    """Return the ID of the newest unexpired decision for the recovery agents' vote that covers these shares, or None.
 
-    The proposal must have this purpose, and list all secret share digests in ``named_digests`` (by key ID).
+    The decision must have this purpose, and list all secret share digests in ``named_digests`` (by key ID).
     """
     candidates = []
     for path, content in paging.walk_objects(vault, "decisions/"):
@@ -133,7 +133,7 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
 def sign_decision(
     purpose: str, targets: Sequence[Target], reason: str, validity: datetime.timedelta = _VALIDITY
 ) -> tuple[str, bytes]:
-    """Build and sign a proposal for the recovery agents to vote on, and return its ID and signed bytes.
+    """Build and sign a decision for the recovery agents to vote on, and return its ID and signed bytes.
 
     ``purpose`` is the proposed action, such as destroying old secret shares, and ``targets`` are the affected keys. The
     signing key is generated here and used only once: the agents' approvals alone authorize the action.

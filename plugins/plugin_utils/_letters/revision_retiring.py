@@ -61,7 +61,7 @@ def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: 
 
 
 def request_decision(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
-    """Store a proposal to destroy former recovery agents' secret shares, for the agents' vote; return a message."""
+    """Store a decision to destroy former recovery agents' secret shares, for the agents' vote; return a message."""
     targets = pending.build_targets()
     decision_id, envelope = retirement.sign_decision(RETIRE_REVISION, targets, REASON, _VALIDITY)
     _write_event(log, pending, "success", "asked for", f"decision {decision_id}: {REASON}")

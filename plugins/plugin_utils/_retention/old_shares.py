@@ -246,7 +246,7 @@ class OldShares:
         """Find the secret shares that can be destroyed because the vault also has them with post-quantum encryption.
 
         Return their key IDs by vault path. ``approved`` has the archive records of the keys to check, by key ID. A
-        share counts only if the proposal to destroy it lists its digest (``named_digests``), and the recovery agent who
+        share counts only if the decision to destroy it lists its digest (``named_digests``), and the recovery agent who
         holds it has signed an approval (``poll``).
         """
         key_id_by_path = {}
@@ -261,7 +261,7 @@ class OldShares:
     def _find_unconfirmed_digests(self, approved: ValidRevisions, poll: Poll, named_digests: Set[str]) -> set[str]:
         """Return the digests of secret shares that exist only with post-quantum encryption, and may be undecryptable.
 
-        ``approved`` has the archive records of the keys to check. A share is known to decrypt if a proposal to destroy
+        ``approved`` has the archive records of the keys to check. A share is known to decrypt if a decision to destroy
         old shares lists it (``named_digests``) and its recovery agent has signed an approval (``poll``). Otherwise the
         message that transferred it to the agent may hold its only usable copy, and must be kept.
         """
@@ -279,14 +279,14 @@ class OldShares:
         """Find the secret shares of former recovery agents that may be destroyed; return their key IDs by vault path.
 
         Shares that are already destroyed are included. Enough of the new agents who replace a share's holder must have
-        approved, and have recently proven that they can decrypt shares. For the other replaced shares that the proposal
+        approved, and have recently proven that they can decrypt shares. For the other replaced shares that the decision
         lists, remember which new agents must still act.
 
         Args:
             valid: All valid versions of the keys' archive records, by key ID.
             approved: The current versions, for the keys for which a quorum has approved the destruction.
             poll: The agents' signed approvals.
-            named_digests: The digests of the shares that the proposal lists. Other shares are never returned.
+            named_digests: The digests of the shares that the decision lists. Other shares are never returned.
         """
         replaced = {}
         successors: set[RecordedAgent] = set()
@@ -332,9 +332,9 @@ class OldShares:
 
 
 def _has_confirmed_share(agent: RecordedAgent, poll: Poll, named_digests: Set[str]) -> bool:
-    """Return whether a recovery agent has shown that they can decrypt their key share, by approving a proposal.
+    """Return whether a recovery agent has shown that they can decrypt their key share, by approving a decision.
 
-    The share must be among the proposal's ``named_digests``, because the agent's machine decrypts those before it
+    The share must be among the decision's ``named_digests``, because the agent's machine decrypts those before it
     signs. ``poll`` has the signed approvals.
     """
     return agent.share in named_digests and has_voted(agent, poll)

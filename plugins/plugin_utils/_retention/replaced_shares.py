@@ -187,7 +187,7 @@ class DecisionShares:
     """
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
-        """Prepare to select the old key shares for a proposal to destroy them.
+        """Prepare to select the old key shares for a decision to destroy them.
 
         The purpose ``protect`` selects shares that lack post-quantum encryption, and ``retire`` selects the replaced
         shares of former agents.
@@ -216,7 +216,7 @@ class DecisionShares:
     def find(self, valid: ValidRevisions, in_use: ValidRevisions) -> dict[str, tuple[str, ...]]:
         """Return, by key ID, the digests of the old key shares to destroy and of the shares that replace them.
 
-        The proposal on which the recovery agents vote lists these digests.
+        The decision on which the recovery agents vote lists these digests.
 
         Args:
             valid: All valid versions of the keys' archive records, by key ID.

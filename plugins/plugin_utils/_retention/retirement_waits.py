@@ -97,7 +97,7 @@ def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> No
 
 
 def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
-    """Cancel each proposal to destroy old secret shares whose waiting period has started, except ``decision_ids``.
+    """Cancel each decision to destroy old secret shares whose waiting period has started, except ``decision_ids``.
 
     Return whether any was newly cancelled. This keeps a waiting period from continuing unnoticed after the recovery
     agents who hold those shares are back in the inventory.
@@ -117,5 +117,5 @@ def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
 
 
 def is_closed(vault: Vault, decision_id: str) -> bool:
-    """Return whether a proposal to destroy obsolete key shares has been carried out or cancelled."""
+    """Return whether a decision to destroy obsolete key shares has been carried out or cancelled."""
     return bool(vault.exists([paths.closed_retirement(decision_id)]))

@@ -107,7 +107,7 @@ class RevisionRetirement:
         return sorted(names)
 
     def build_targets(self) -> list[Target]:
-        """List the archived keys for a proposal to destroy the secret shares of their old encrypted copies.
+        """List the archived keys for a decision to destroy the secret shares of their old encrypted copies.
 
         Each key was archived again after too many of its recovery agents were lost. Its entry has its ID and owner, the
         digests of its old copies, and those of the shares of its new copy.
@@ -142,8 +142,8 @@ def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> l
     """Return the progress of the recovery agents' votes on destroying the secret shares of old copies of keys.
 
     ``archives`` are encrypted copies of keys that were archived again after too many agents were lost. ``roster`` has
-    the agents in the inventory. Each copy is assigned to the oldest open proposal that lists it. Copies without a
-    proposal are returned last, grouped by their agents and with a ``decision_id`` of None.
+    the agents in the inventory. Each copy is assigned to the oldest open decision that lists it. Copies without a
+    decision are returned last, grouped by their agents and with a ``decision_id`` of None.
     """
     if not archives:
         return []
@@ -172,9 +172,9 @@ def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> l
 def _find_covering_decision(
     open_decisions: Iterable[_OpenDecision], archive: ObsoleteArchive, roster: Roster
 ) -> _OpenDecision | None:
-    """Return the first open proposal to destroy the secret shares of an old encrypted copy of a key, or None.
+    """Return the first open decision to destroy the secret shares of an old encrypted copy of a key, or None.
 
-    The key was archived again. The proposal must also list enough shares of the new copy to recover it, held by
+    The key was archived again. The decision must also list enough shares of the new copy to recover it, held by
     recovery agents who are in the inventory (``roster``).
     """
     for decision in open_decisions:
@@ -184,7 +184,7 @@ def _find_covering_decision(
 
 
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
-    """Return the proposals to destroy obsolete key shares that are neither expired nor closed, oldest first."""
+    """Return the decisions to destroy obsolete key shares that are neither expired nor closed, oldest first."""
     found = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         decision_id = path.partition("/")[2]
@@ -203,7 +203,7 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
 
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
-    """Return whether a proposal to destroy secret shares applies to an old copy of a key that was archived again.
+    """Return whether a decision to destroy secret shares applies to an old copy of a key that was archived again.
 
     It must list that copy. For each recovery group of the new copy, it must also list the shares of a quorum of agents
     who are in the inventory (``roster``).
@@ -227,7 +227,7 @@ def _list_agents_with_named_shares(
 def _read_progress(
     vault: Vault, decision: _OpenDecision, archives: Sequence[ObsoleteArchive], roster: Roster
 ) -> RevisionRetirement:
-    """Return who must still approve a proposal to destroy obsolete key shares, and the state of its waiting period."""
+    """Return who must still approve a decision to destroy obsolete key shares, and the state of its waiting period."""
     revisions: list[Record] = []
     old_revisions: list[Record] = []
     for archive in archives:
@@ -274,7 +274,7 @@ def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
 
 
 def list_revisions(retirement: RevisionRetirement) -> list[Record]:
-    """Return the archive records of the old encrypted copies of keys whose secret shares a proposal would destroy."""
+    """Return the archive records of the old encrypted copies of keys whose secret shares a decision would destroy."""
     revisions: list[Record] = []
     for archive in retirement.archives:
         revisions.extend(archive.revisions)

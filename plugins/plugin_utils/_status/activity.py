@@ -102,7 +102,7 @@ def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
     """Return the unfinished work in a vault, and the last recovery drill, for the status report.
 
-    Unfinished are open recovery requests, open proposals that the agents vote on, and copies of the archive whose
+    Unfinished are open recovery requests, open decisions that the agents vote on, and copies of the archive whose
     receipt an escrow agency has not confirmed.
     """
     now = times.format_time(times.now())
@@ -138,7 +138,7 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
 
 
 def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
-    """Yield the vault paths of recovery requests and of proposals that the agents vote on.
+    """Yield the vault paths of recovery requests and of decisions that the agents vote on.
 
     The task messages to recovery agents that are stored among them are skipped.
     """
@@ -161,7 +161,7 @@ def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
 
 
 def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]:
-    """Return when each recovery request or approved proposal was first carried out, by its ID and then by key ID."""
+    """Return when each recovery request or approved decision was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}
     for event in events:
         if event.action not in ACTIONS or event.outcome != "success":
@@ -269,7 +269,7 @@ def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[b
 def _describe_decision(
     vault: Vault, survey: Survey, decision_id: str, decision: Decision, completed: Collection[str]
 ) -> Iterator[DecisionRow]:
-    """Yield the status report's entry for a proposal that the agents vote on, such as to destroy archived keys.
+    """Yield the status report's entry for a decision that the agents vote on, such as to destroy archived keys.
 
     Yield nothing if no key remains for which to carry it out. ``completed`` has the IDs of the keys that are done.
     """

@@ -146,7 +146,7 @@ def _recommend_for_requests(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
-    """Recommend the next action for each open proposal to the recovery agents that can still be carried out."""
+    """Recommend the next action for each open decision of the recovery agents that can still be carried out."""
     for row in status["decisions"]:
         if not row["possible"]:
             continue
@@ -161,7 +161,7 @@ def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
 
 
 def _format_review_instruction(row: OpenRow, kind: str) -> str:
-    """Return a sentence that tells the operator which recovery agents must still review a request or a proposal.
+    """Return a sentence that tells the operator which recovery agents must still review a request or a decision.
 
     ``row`` is its entry in the status report, and ``kind`` is "request" (to recover keys) or "decision" (a proposal,
     such as to destroy keys). The sentence says that the agents must get a verification code from the requester, because

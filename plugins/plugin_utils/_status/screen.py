@@ -258,11 +258,11 @@ def _format_agent(row: AgentRow, now: str) -> str:
 
 
 def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
-    """Return a line that shows who has approved a recovery request or a proposal to the agents, and who is awaited.
+    """Return a line that shows who has approved a recovery request or a decision of the agents, and who is awaited.
 
     Args:
-        subject: A phrase for the line: "for <host>" for a recovery request, or "to <action>" for a proposal.
-        held: The number of keys that were put under a legal hold after the proposal was created.
+        subject: A phrase for the line: "for <host>" for a recovery request, or "to <action>" for a decision.
+        held: The number of keys that were put under a legal hold after the decision was created.
     """
     if not row["possible"]:
         state = "cannot be completed"
@@ -282,7 +282,7 @@ def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
 
 
 def _format_decision(row: DecisionRow) -> str:
-    """Return a line with the approvals of an open proposal to the recovery agents, such as to destroy archived keys."""
+    """Return a line with the approvals of an open decision of the recovery agents, such as to destroy archived keys."""
     return _format_approval_progress(row, f"to {row['purpose']}", row.get("held", 0))
 
 

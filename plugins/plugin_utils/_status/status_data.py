@@ -244,7 +244,7 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
 
 
 def _describe_invalid_objects(survey: Survey, activity: Activity) -> Iterator[str]:
-    """Yield one message about the invalid archive records, recovery requests and proposals in the vault, if any."""
+    """Yield one message about the invalid archive records, recovery requests and decisions in the vault, if any."""
     paths = [problem.path for problem in survey.invalid]
     paths += [problem.path for problem in survey.hidden]
     paths += activity.invalid

@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Approve, as one recovery agent, a proposal to destroy archived keys or old shares, or to release a legal hold."""
+    """Approve, as one recovery agent, a decision to destroy archived keys or old shares, or to release a legal hold."""
     # Read first, so that an error here cannot fail a completed approval.
     vault_warnings = task.vault.credential_warnings()
     decision_id = check_id(task.params["decision_id"], "decision_id")
@@ -59,7 +59,7 @@ class DecisionSummary:
     """
 
     def __init__(self, agent_name: str) -> None:
-        """Start an empty summary of the keys that a proposal affects, for the approving agent with this name."""
+        """Start an empty summary of the keys that a decision affects, for the approving agent with this name."""
         self._agent_name = agent_name
         self.signer_ids: dict[str, str] = {}
         self.agent_names: set[str] = set()
@@ -68,7 +68,7 @@ class DecisionSummary:
         self._former_agents: Counter[str] = Counter()
 
     def add_targets(self, vault: Vault, page: Sequence[Target], purpose: str) -> ValidRevisions:
-        """Check some of the keys that a proposal affects against the vault, and count them for the agent's review.
+        """Check some of the keys that a decision affects against the vault, and count them for the agent's review.
 
         Return the current revisions of their archive records, by key ID.
 
@@ -99,7 +99,7 @@ class DecisionSummary:
         return current
 
     def describe_scope(self) -> protocol.DecisionScope:
-        """Return the number of keys that a proposal affects: in total and by key owner, legal hold and former agent."""
+        """Return the number of keys that a decision affects: in total and by key owner, legal hold and former agent."""
         holds = sorted(self._holds.items())
         former = sorted(self._former_agents.items())
         owners = sorted(self._owners.items())
@@ -112,7 +112,7 @@ class DecisionSummary:
 
 
 def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskResult:
-    """Check the keys that a proposal affects, have the agent sign their approval, and store it in the vault."""
+    """Check the keys that a decision affects, have the agent sign their approval, and store it in the vault."""
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
 
@@ -155,7 +155,7 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
 
 
 def _collect_digests(page: Iterable[Target]) -> set[str]:
-    """Return the digests of all key shares and encrypted keys that a proposal lists for these archived keys."""
+    """Return the digests of all key shares and encrypted keys that a decision lists for these archived keys."""
     digests: set[str] = set()
     for target in page:
         digests.update(target.sealed_keys)
@@ -163,7 +163,7 @@ def _collect_digests(page: Iterable[Target]) -> set[str]:
 
 
 def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Return, by agent ID, each agent's first stored approval of a proposal, in base64 and unverified."""
+    """Return, by agent ID, each agent's first stored approval of a decision, in base64 and unverified."""
     approval_paths = [paths.decision_approval(decision_id, agent_id, 1) for agent_id in agent_ids]
     approvals = {}
     for path, content in vault.read(approval_paths).items():
@@ -173,7 +173,7 @@ def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[st
 
 
 def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
-    """Return the ID, owner, host and location of a key that a proposal affects, sanitized for display."""
+    """Return the ID, owner, host and location of a key that a decision affects, sanitized for display."""
     return {
         "key_id": target.key_id,
         "key_owner": escape_controls(target.key_owner),
@@ -183,7 +183,7 @@ def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
 
 
 def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, current: ValidRevisions) -> Counter[str]:
-    """Count, by a former agent's name, the keys of which a proposal would destroy that agent's secret share.
+    """Count, by a former agent's name, the keys of which a decision would destroy that agent's secret share.
 
     ``valid`` has all valid revisions of the keys' archive records, and ``current`` those that are not superseded.
 
@@ -206,13 +206,13 @@ def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, c
 
 
 def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions) -> Counter[str]:
-    """Count, by recovery agent's name, the keys for which a proposal would destroy that agent's old secret share.
+    """Count, by recovery agent's name, the keys for which a decision would destroy that agent's old secret share.
 
     These shares belong to old encrypted copies of keys that were archived again. ``page`` has the keys that the
-    proposal lists, and ``valid`` all valid versions of their archive records.
+    decision lists, and ``valid`` all valid versions of their archive records.
 
     Raises:
-        RecordMismatch: The proposal lists something that is neither an encrypted copy nor a share of its key.
+        RecordMismatch: The decision lists something that is neither an encrypted copy nor a share of its key.
     """
     key_counts: Counter[str] = Counter()
     for target in page:
@@ -230,7 +230,7 @@ def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions)
 
 
 def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[Target]) -> set[str]:
-    """Have a recovery agent's machine decrypt each of their key shares that a proposal lists for these keys.
+    """Have a recovery agent's machine decrypt each of their key shares that a decision lists for these keys.
 
     Returns:
         The agent IDs under which the agent must not sign, because their listed shares are for another encryption key.
@@ -270,11 +270,11 @@ def _check_layers(
 ) -> None:
     """Have a recovery agent's machine test that it can remove the post-quantum encryption from their key shares.
 
-    Only the shares in the ``current`` archive records that the proposal lists in ``listed_digests`` are tested.
+    Only the shares in the ``current`` archive records that the decision lists in ``listed_digests`` are tested.
 
     Raises:
         HostFailed: The agent cannot remove the post-quantum encryption from a share.
-        ObjectNotFound: The proposal is to destroy the copies without post-quantum encryption (``purpose`` is
+        ObjectNotFound: The decision is to destroy the copies without post-quantum encryption (``purpose`` is
             ``protect``), and the vault has no copy of a share with it.
     """
     agents = list(_list_agents(current))

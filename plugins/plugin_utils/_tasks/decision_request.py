@@ -38,9 +38,9 @@ _KEYS_PER_BATCH = 500
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Sign and store a proposal about archived keys, which takes effect once enough recovery agents approve it.
+    """Sign and store a decision about archived keys, which takes effect once enough recovery agents approve it.
 
-    The option ``purpose`` selects the proposal: to destroy the archived keys, to destroy their secret shares that lack
+    The option ``purpose`` selects the decision: to destroy the archived keys, to destroy their secret shares that lack
     post-quantum encryption, or to release their legal holds.
     """
     params = task.params
@@ -83,7 +83,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
-    """Return one entry per key for a proposal that the recovery agents vote on, such as destroying archived keys.
+    """Return one entry per key for a decision that the recovery agents vote on, such as destroying archived keys.
 
     An entry has the key's owner, the length of its history of legal holds, and the digests of its encrypted copies. If
     ``purpose`` is ``protect``, the digests are instead those of the secret shares to destroy for lack of post-quantum

@@ -126,12 +126,12 @@ def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
 
 
 def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:
-    """Return, in batches, the archived keys named in a proposal (``decision``) that the recovery agents vote on.
+    """Return, in batches, the archived keys named in a decision that the recovery agents vote on.
 
-    If the proposal has expired, return only the keys whose destruction has already begun under it.
+    If the decision has expired, return only the keys whose destruction has already begun under it.
 
     Raises:
-        RequestExpired: The proposal has expired, and there are no such keys.
+        RequestExpired: The decision has expired, and there are no such keys.
     """
     pages = list(decisions.read_targets(vault, decision))
     try:

@@ -87,7 +87,7 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
 def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """Release legal holds on archived keys, if a quorum of recovery agents has approved; return the task's result.
 
-    The option ``decision_id`` names the stored proposal that lists the keys.
+    The option ``decision_id`` names the stored decision that lists the keys.
     """
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)

@@ -431,7 +431,7 @@ class _Round:
             self._agenda = self._read_agenda()
 
     def _request_destruction(self, old_shares: ShareRetirement) -> None:
-        """Log and store a new proposal to destroy these obsolete secret shares, for the recovery agents to approve."""
+        """Log and store a new decision to destroy these obsolete secret shares, for the recovery agents to approve."""
         reason = retirement.REASONS[old_shares.purpose]
         decision_id, envelope = retirement.sign_decision(old_shares.purpose, old_shares.targets, reason)
         keys = [(target.key_id, "asked for") for target in old_shares.targets]
