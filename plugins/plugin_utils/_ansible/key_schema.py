@@ -15,7 +15,7 @@ passphrases in its error messages.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Annotated, Any, TypedDict, get_type_hints
+from typing import Annotated, Any, TypedDict, Union, get_type_hints
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class DeclaredKey(TypedDict, total=False):
         bool, Option("Allow removing a decryption key that cannot be recovered.", ["private_key", "key_rotation"])
     ]
     archive: Annotated[
-        bool | str,
+        Union[bool, str],
         Option("`false` excludes a nonsigning key from the archive.", ["private_key", "key_archive", "key_rotation"]),
     ]
     accept_declared_usage: Annotated[
@@ -113,7 +113,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     issuer: Annotated[
-        dict[str, Any] | bool,
+        Union[dict[str, Any], bool],
         Option(
             "The CA that certifies this key instead of `keyops_issuer`, or `false` for none.",
             ["key_certificate", "key_rotation"],
