@@ -28,7 +28,7 @@ class Post:
     Attributes:
         extra: Further options of the recovery group ``office``.
         codes: The authentication codes that the officer and the requester read out, by the name in the prompt.
-        said: The output of each run of the agent command.
+        outputs: The output of each run of the agent command.
         desk: The directory in which the agents write their replies.
     """
 
@@ -37,7 +37,7 @@ class Post:
         self.firm = firm
         self.extra = {}
         self.codes = {}
-        self.said = []
+        self.outputs = []
         letters = firm.path.parent / "letters"
         self.inbox = letters / "inbox"
         self.outbox = letters / "outbox"
@@ -81,7 +81,7 @@ class Post:
             click's result, with the paths of the reply files in the attribute ``replies``.
         """
         own = [self.firm.people[as_agent]] if as_agent else self.firm.people.values()
-        output = self.desk / str(len(self.said))
+        output = self.desk / str(len(self.outputs))
         output.mkdir()
 
         def ask(question, is_secret=False):
@@ -96,7 +96,7 @@ class Post:
         ):
             argv = ["answer", *map(str, files), "--output", str(output), *arguments]
             result = CliRunner().invoke(cli.main, argv, catch_exceptions=False)
-        self.said.append(result.output)
+        self.outputs.append(result.output)
         result.replies = sorted(output.iterdir())
         return result
 

@@ -35,7 +35,7 @@ def assert_retired(post, today, former):
     status = firm.read_status()["status"]
     assert not (status["former_agents"] or status["decisions"] or status["letters"] or status["problems"])
     assert not post.run()["changed"] and not [*post.inbox.iterdir(), *post.outbox.iterdir()]
-    assert max(len(text.splitlines()) for text in post.said) <= 20
+    assert max(len(text.splitlines()) for text in post.outputs) <= 20
 
 
 @pytest.mark.parametrize("successor", ["dora", "emil"])
@@ -61,7 +61,7 @@ def test_a_lost_agent(firm, post, successor):
     name = firm.people[successor].name
     post.extra = {"lost": ["carl"], "successors": {"carl": name}}
     assert post.converge()[:3] == ["ben:repair", "anna:repair", f"{name}:take_over"]
-    assert "anna's machine" in post.said[3] and "THIS machine" in post.said[4]
+    assert "anna's machine" in post.outputs[3] and "THIS machine" in post.outputs[4]
     assert_retired(post, [successor, "ben"], ["carl", "ben"])
 
 
@@ -70,7 +70,7 @@ def test_a_new_threshold(firm, post):
     post.extra = {"recipient": "carl", "prover": "dora"}
     taking = "ben:take_new_shares carl:take_new_shares emil:take_new_shares"
     assert post.converge()[:4] == ["ben:reshare", "carl:reshare", taking, "dora:take_new_shares"]
-    assert [number for number, text in enumerate(post.said) if "THIS machine" in text] == [4, 8]
+    assert [number for number, text in enumerate(post.outputs) if "THIS machine" in text] == [4, 8]
     assert_retired(post, ["ben", "dora", "emil"], ["anna", "ben", "carl"])
 
 
@@ -150,7 +150,7 @@ def test_releasing_a_hold_and_destruction(firm, post):
     for purpose, module, more in (("lift_hold", "key_hold", {"state": "absent"}), ("destroy", "key_destruction", {})):
         post.codes["the requester"] = decision_id = firm.ask_decision(purpose, key_id)
         post.converge()
-        assert ("Holds: a lawsuit" in post.said[-1]) == (purpose == "lift_hold")
+        assert ("Holds: a lawsuit" in post.outputs[-1]) == (purpose == "lift_hold")
         assert firm.controller.run(module, decision_id=decision_id, **more)["changed"]
     assert not firm.recover(firm.path, "mail1", ["anna", "ben"]) and post.run()["converged"]
 
@@ -161,7 +161,7 @@ def test_unfreezing(firm, post):
     assert post.run()["converged"]
     post.run(unfreeze=firm.key_ids["mail1"], reason="the evidence was forged")
     assert post.converge() == ["anna:unfreeze ben:unfreeze carl:unfreeze"]
-    assert "it seemed to sign" in post.said[-1] and firm.recover(firm.path, "mail1", ["anna", "ben"])
+    assert "it seemed to sign" in post.outputs[-1] and firm.recover(firm.path, "mail1", ["anna", "ben"])
 
 
 def test_an_agent_declines_and_changes_their_mind(firm, post):
@@ -304,7 +304,7 @@ def test_a_decline_after_an_approval_stops_the_run(firm, post, monkeypatch, name
     post.codes["the requester"] = firm.ask_decision("destroy", firm.key_ids["mail1"])
     letter = post.letter_for("ben")
     post.deliver(post.answer(letter).replies)
-    assert f"mail.key ({firm.key_ids['mail1'][:16]})" in post.said[-1]
+    assert f"mail.key ({firm.key_ids['mail1'][:16]})" in post.outputs[-1]
     later = times.now() + datetime.timedelta(minutes=1)
     monkeypatch.setattr(times, "now", lambda: later)
     shutil.copy(*post.answer(letter, "--decline", "wrong key").replies, post.inbox / name)
