@@ -43,6 +43,8 @@ _MODULES: dict[str, ArgumentSpec] = {
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart"}
+#: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
+_KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
 
 
 def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
@@ -113,6 +115,8 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
     selected = []
     for raw_item in keys:
         item = _normalize_item(raw_item)
+        if module == "csr":
+            _warn_of_misplaced_options(item, issuer, warn)
         if _applies_to_module(item, module, warn):
             selected.append(_build_module_item(item, module, consumed, issuer))
     return selected
@@ -131,8 +135,34 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
     """Raise OptionError if any of a key's option names is not in ``known``; ``prefix`` names the parent option."""
     unknown = sorted(format_option_name(name) for name in names - known)
     if unknown:
+        if unknown[0] in key_schema.OPTIONS:
+            raise OptionError(
+                f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}; {unknown[0]} is an option of the "
+                "key itself, so move it out of request"
+            )
         hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
         raise OptionError(f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}{hint}")
+
+
+def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: Warn) -> None:
+    """Warn of options that released plays may put on the wrong side of ``request``, where they lose their effect."""
+    if item.get("state", "present") == "absent":
+        return
+    options: Mapping[str, object] = item
+    request = item.get("request", {})
+    prefix = f"keyops_keys: {item.get('key')}:"
+
+    for name in _KEY_OPTIONS_OF_CSR:
+        if name in request and request[name] != options.get(name):
+            warn(f"{prefix} request.{name} applies only to the CSR, and not to the key; move it out of request")
+
+    for name in options:
+        if key_schema.OPTIONS[name].consumers != ["csr"]:
+            continue
+        if "request" not in item:
+            warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")
+        elif name in _options.SIGNING_CSR_CONTENT and name not in request and item.get("issuer", default_issuer):
+            warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
 
 
 def _get_suboptions(module: str) -> ArgumentSpec:

@@ -23,6 +23,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as certificate_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import UpdateReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule, Options
@@ -126,7 +127,8 @@ def _run_steps(task: ControllerTask[Options], host: HostPass, step_results: dict
     certified = _run_module(task, host, "key_certificate", key_certificate.run, inspection)  # 4
     step_results["certified"] = certified
 
-    newly_certified = {row["key"] for row in certified.get("results", ()) if row["changed"]}
+    certificate_rows: list[certificate_protocol.Row] = certified.get("results", [])
+    newly_certified = {row["key"] for row in certificate_rows if row["changed"]}
     if not task.check_mode and any(item["key"] in newly_certified for item in host.items["key_archive"]):
         step_results["archived"] = _merge_archive_results(archived, _run_archive(task, host))  # 5
 

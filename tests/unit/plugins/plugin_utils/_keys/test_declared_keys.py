@@ -55,3 +55,32 @@ def test_the_single_lists_stay_as_they_are():
 def test_mistakes(options, message):
     with pytest.raises(OptionError, match=message):
         expand(options, pytest.fail)
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"request": {"path": "/a.csr", "passphrase": "secret"}}, "request.passphrase applies only to the CSR"),
+        ({"request": {"path": "/a.csr", "key": "/other.key"}}, "request.key applies only to the CSR"),
+        ({"subject": "CN=a"}, "subject is ignored, because there is no request"),
+        ({"subject": "CN=a", "request": {"path": "/a.csr"}}, "the issuer does not see subject"),
+    ],
+)
+def test_an_option_on_the_wrong_side_of_request_gets_a_warning(options, message):
+    warnings = []
+    keys = [{"key": "/a.key", "usage": "signature", **options}]
+    expand({"keys": keys, "issuer": {"pki": {"role": "mail"}}}, warnings.append)
+    (warning,) = warnings
+    assert message in warning
+    assert "secret" not in warning
+
+
+def test_a_default_for_the_request_gets_no_warning_without_an_issuer():
+    item = {"key": "/a.key", "usage": "signature", "subject": "CN=a", "request": {"path": "/a.csr", "key": "/a.key"}}
+    assert expand({"keys": [item]}, pytest.fail)["request"][0]["subject"] == "CN=a"
+
+
+def test_an_option_of_the_key_in_request_is_refused_with_a_remedy():
+    keys = [{"key": "/a.key", "request": {"path": "/a.csr", "certificate": "/a.pem"}}]
+    with pytest.raises(OptionError, match="unsupported option certificate; certificate is an option of the key itself"):
+        expand({"keys": keys}, pytest.fail)
