@@ -79,6 +79,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return site
 
 
+@pytest.mark.needs("ansible-core-2.22")
 def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     key, letters = site / "keys/mail.key", site / "letters"
     public_key = story.openssl("pkey", "-in", key, "-pubout")

@@ -39,7 +39,7 @@ CHANNELID    0x8C7B
 
 @contextmanager
 def _insert_card(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
-    """Start the smart card emulator ``card_KIND.py`` in a new virtual reader, and yield its PKCS#11 configuration.
+    """Start the smart card emulator of this kind in a new virtual reader, and yield its PKCS#11 configuration.
 
     The card's content persists in ``directory``. ``environment`` has additional variables for the emulator.
     """
