@@ -191,7 +191,7 @@ def verify(directory: str, certificate: bytes | None) -> VerifiedDirectory:
     Files that were changed, added or removed are listed in the result's ``problems``.
 
     Args:
-        certificate: The DER certificate of whoever requested the recovery and must have signed the summary. If it is
+        certificate: The DER certificate of the recovery's requester, who must have signed the summary. If it is
             None, the certificate in the summary is used, and the caller must establish that the signer is the right
             one.
 
