@@ -42,6 +42,21 @@ def key_locations(host_digest: str, number: int) -> str:
     return f"places/{host_digest}/{number}"
 
 
+def location_summary(host_digest: str, number: int) -> str:
+    """Return the vault path of a summary of a host's lists of expected keys, which saves reading the earlier lists."""
+    return f"places/summary/{host_digest}/{number}"
+
+
+def key_holder(key_id: str, number: int) -> str:
+    """Return the vault path of a note that names a host which has an archived key, but has not archived it itself."""
+    return f"places/holder/{key_id}/{number}"
+
+
+def indexed_hosts(number: int) -> str:
+    """Return the vault path of a list of hosts for whose keys all notes of ``key_holder`` exist."""
+    return f"places/indexed/{number}"
+
+
 def sealed_key(digest: str) -> str:
     """Return the vault path of an archived, encrypted private key, by the digest of the ciphertext."""
     return f"sealed/{digest}"

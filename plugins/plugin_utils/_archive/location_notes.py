@@ -8,6 +8,8 @@ A key that is missing from its location is lost. Code that is about to generate 
 
 - Each host has its own numbered location notes in the vault, so the cost for one host does not grow with the vault. A
   later note overrides an earlier one.
+- Every few notes, a summary states their result, so the cost does not grow with the host's history either. Only the
+  notes count: a reader that finds no valid summary reads them all.
 - Like records, notes are claims: a false note can report a key as lost, or hide its loss. It gives access to no key.
 - A vault from a release that wrote no notes gets them once, from its records. Where that is not possible (in check
   mode, or with a credential that may not write them), the records are read each time.
@@ -16,7 +18,9 @@ A key that is missing from its location is lost. Code that is about to generate 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
@@ -26,11 +30,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT, Vault
 
 _FORMAT = "keyops-places/1"
 _FIELDS = {"number": int, "host": str, "created": str, "keys": list}
 _ENTRY_FIELDS = {"place": str, "key_id": str}
+
+_SUMMARY_FORMAT = "keyops-places-summary/1"
+_SUMMARY_FIELDS = {"last_note": int, "host": str, "created": str, "keys": list}
+
+#: A summary is written after this many notes. A host with many keys gets one note more for every
+#: ``_KEYS_PER_EXTRA_NOTE`` of them, so that its summaries do not fill the vault.
+_NOTES_PER_SUMMARY = 6
+_KEYS_PER_EXTRA_NOTE = 50
 
 #: No host has this name. A note under it marks that the records of earlier releases have been converted to notes.
 _NO_HOST = ""
@@ -44,15 +56,28 @@ KeyIdsByLocation = dict[str, str]
 normalize = _receipts.normalize_location
 
 
+@dataclass(frozen=True)
+class _Locations:
+    """The result of a host's location notes from 1 to ``last_note``.
+
+    Attributes:
+        unsummarized: The number of those notes that no summary covers.
+    """
+
+    expected: KeyIdsByLocation
+    last_note: int
+    unsummarized: int = 0
+
+
 def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
     """Return, by path or PKCS#11 URI, the IDs of the archived keys that are expected on a host.
 
     If the vault has no index of key locations yet, it is created from the archive records.
     """
     try:
-        notes = _read_notes(vault, [host])[host]
-        if notes or vault.exists([_build_marker_path()]):
-            return _merge_notes(notes)
+        locations = _read_locations(vault, [host])[host]
+        if locations.last_note or has_notes(vault):
+            return locations.expected
     except VaultForbidden:
         return derive_from_records(vault).get(host, {})
     return _create_notes_from_records(vault).get(host, {})
@@ -61,11 +86,36 @@ def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
 def find_expected_by_host(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
     """Return, by host and key location, the IDs of the expected archived keys, without writing to the vault."""
     try:
-        if vault.exists([_build_marker_path()]):
-            return {host: _merge_notes(notes) for host, notes in _read_notes(vault, hosts).items()}
+        if has_notes(vault):
+            return {host: locations.expected for host, locations in _read_locations(vault, hosts).items()}
     except VaultForbidden:
         pass  # the records have the same information
     return derive_from_records(vault)
+
+
+def find_recent_by_host(vault: Vault, hosts: Iterable[str], since: str) -> dict[str, KeyIdsByLocation]:
+    """Return, by host and key location, at least those expected keys that were first noted at ``since`` or later.
+
+    Older notes are not read, even of a host that has no summary. The vault must have notes (``has_notes``).
+    """
+
+    def is_too_old(content: bytes) -> bool:
+        note = _load(content, _FORMAT, _FIELDS)
+        return note is not None and note["created"] < since
+
+    hosts_by_name = {_hash_host_name(host): host for host in hosts}
+    summarized = _read_summarized(vault, hosts_by_name)
+    expected_by_host = {hosts_by_name[name]: locations.expected for name, locations in summarized.items()}
+
+    other_names = hosts_by_name.keys() - summarized.keys()
+    for name, notes in numbered.read_backward(vault, paths.key_locations, other_names, is_too_old).items():
+        expected_by_host[hosts_by_name[name]] = _merge_notes({}, notes)
+    return expected_by_host
+
+
+def has_notes(vault: Vault) -> bool:
+    """Return whether the vault has location notes for all its archive records, including those of earlier releases."""
+    return bool(vault.exists([_build_marker_path()]))
 
 
 def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: Mapping[str, str]) -> None:
@@ -85,8 +135,36 @@ def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: M
     if not changes:
         return
 
+    # Summarizing comes first, and covers only notes that were read. So it cannot omit the note of a concurrent run.
+    locations = _read_locations(vault, [host])[host]
+    _summarize_if_due(vault, host, locations)
+
+    name = _hash_host_name(host)
+    last_note = locations.last_note
     for encode in _build_note_encoders(host, changes):
-        numbered.add(vault, paths.key_locations, {_hash_host_name(host): encode})
+        numbers = numbered.add(vault, paths.key_locations, {name: encode}, start=last_note + 1)
+        last_note = numbers[name]
+
+
+def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:
+    """Store the result of a host's location notes as a summary, if enough notes have followed the last one."""
+    if locations.unsummarized < _NOTES_PER_SUMMARY + len(locations.expected) // _KEYS_PER_EXTRA_NOTE:
+        return
+
+    summary = {
+        "format": _SUMMARY_FORMAT,
+        "host": host,
+        "created": times.format_time(times.now()),
+        "last_note": locations.last_note,
+        "keys": _build_entries(locations.expected),
+    }
+    content = canonical.dumps(summary)
+    if len(content) > CONTENT_LIMIT:
+        return  # readers keep using the previous summary, and the notes after it
+
+    name = _hash_host_name(host)
+    ends = numbered.find_ends(vault, paths.location_summary, [name])
+    vault.create({paths.location_summary(name, ends[name] + 1): content})  # a concurrent run's summary is as good
 
 
 def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
@@ -147,17 +225,42 @@ def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
     return expected_by_host
 
 
-def _read_notes(vault: Vault, hosts: Iterable[str]) -> dict[str, list[bytes]]:
-    """Return each host's location notes (stored lists of which key belongs at which path or URI), oldest first."""
+def _read_locations(vault: Vault, hosts: Iterable[str]) -> dict[str, _Locations]:
+    """Return the result of each host's location notes, starting from its latest summary if it has a valid one."""
     hosts_by_name = {_hash_host_name(host): host for host in hosts}
-    notes_by_name = numbered.read(vault, paths.key_locations, hosts_by_name)
-    return {hosts_by_name[name]: notes for name, notes in notes_by_name.items()}
+    locations_by_name = _read_summarized(vault, hosts_by_name)
+
+    other_names = hosts_by_name.keys() - locations_by_name.keys()
+    for name, notes in numbered.read(vault, paths.key_locations, other_names).items():
+        locations_by_name[name] = _Locations(_merge_notes({}, notes), len(notes), unsummarized=len(notes))
+    return {host: locations_by_name[name] for name, host in hosts_by_name.items()}
 
 
-def _merge_notes(notes: Iterable[bytes]) -> KeyIdsByLocation:
-    """Apply a host's stored updates of which key belongs where, in order, and return the key IDs by path or URI."""
-    expected: KeyIdsByLocation = {}
-    locations_by_key_id: dict[str, str] = {}
+def _read_summarized(vault: Vault, names: Iterable[str]) -> dict[str, _Locations]:
+    """Return the result of the location notes of those hosts that have a valid summary, by digest of the host name."""
+    summaries = {}
+    for name, content in numbered.read_last(vault, paths.location_summary, names).items():
+        summary = _load(content, _SUMMARY_FORMAT, _SUMMARY_FIELDS)
+        if summary and summary["last_note"] > 0:
+            summaries[name] = summary
+
+    # The last summarized note must exist. Otherwise a summary could hide the notes that are yet to be written.
+    starts = {name: summary["last_note"] for name, summary in summaries.items()}
+    locations_by_name = {}
+    for name, notes in numbered.read(vault, paths.key_locations, summaries, starts).items():
+        if not notes:
+            continue
+        later_notes = notes[1:]
+        summarized = {entry["place"]: entry["key_id"] for entry in summaries[name]["keys"]}
+        expected = _merge_notes(summarized, later_notes)
+        locations_by_name[name] = _Locations(expected, starts[name] + len(later_notes), len(later_notes))
+    return locations_by_name
+
+
+def _merge_notes(initial: KeyIdsByLocation, notes: Iterable[bytes]) -> KeyIdsByLocation:
+    """Apply a host's location notes to the ``initial`` key IDs, in order, and return the key IDs by path or URI."""
+    expected = dict(initial)
+    locations_by_key_id = {key_id: location for location, key_id in initial.items()}
     for content in notes:
         for location, key_id in _parse_note(content):
             # A key that is noted at another location has moved there.
@@ -168,6 +271,7 @@ def _merge_notes(notes: Iterable[bytes]) -> KeyIdsByLocation:
             normalized = normalize(location)
             expected[normalized] = key_id
             locations_by_key_id[key_id] = normalized
+
     return {location: key_id for location, key_id in expected.items() if key_id}
 
 
@@ -176,16 +280,29 @@ def _parse_note(content: bytes) -> Iterator[tuple[str, str]]:
 
     An invalid list yields nothing and raises no error, so it cannot hide the host's other lists.
     """
+    note = _load(content, _FORMAT, _FIELDS)
+    if note is None:
+        return
+    for entry in note["keys"]:
+        yield entry["place"], entry["key_id"]
+
+
+def _load(content: bytes, version: str, fields: Mapping[str, type]) -> dict[str, Any] | None:
+    """Parse and validate a location note or a summary; return None if it is invalid."""
     try:
-        parsed = canonical.load_object(content, _FORMAT, _FIELDS)
+        parsed = canonical.load_object(content, version, fields)
         for entry in parsed["keys"]:
-            canonical.check_fields(entry, _ENTRY_FIELDS, _FORMAT)
+            canonical.check_fields(entry, _ENTRY_FIELDS, version)
             if entry["key_id"]:
                 check_digest(entry["key_id"])
     except FormatError:
-        return
-    for entry in parsed["keys"]:
-        yield entry["place"], entry["key_id"]
+        return None
+    return parsed
+
+
+def _build_entries(keys: Mapping[str, str]) -> list[dict[str, str]]:
+    """Return key IDs by location in the form in which notes and summaries store them."""
+    return [{"place": location, "key_id": key_id} for location, key_id in keys.items()]
 
 
 def _build_note_encoders(host: str, keys: Mapping[str, str]) -> list[Callable[[int], bytes]]:
@@ -193,7 +310,7 @@ def _build_note_encoders(host: str, keys: Mapping[str, str]) -> list[Callable[[i
 
     An encoder takes the object's sequence number and returns its bytes. There is always at least one.
     """
-    entries = [{"place": location, "key_id": key_id} for location, key_id in keys.items()]
+    entries = _build_entries(keys)
     common = {"format": _FORMAT, "host": host, "created": times.format_time(times.now())}
 
     def encode(chunk: list[dict[str, str]], number: int) -> bytes:

@@ -32,6 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+FORBIDDEN_WARNING = (
+    "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
+    "playbook keyops.lifecycle.vault again, which gives it the right"
+)
+
 #: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
 _UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
 
@@ -183,10 +188,7 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
     try:
         location_notes.record_changes(vault, host, keys, previous.on_host)
     except VaultForbidden:
-        return [
-            "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
-            "playbook keyops.lifecycle.vault again, which gives it the right"
-        ]
+        return [FORBIDDEN_WARNING]
     return []
 
 

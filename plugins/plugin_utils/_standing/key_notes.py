@@ -29,6 +29,12 @@ _KEY_DIGITS = 24
 _HOST_DIGITS = 16
 _MAX_CERTIFICATE_SIZE = 64 * 1024
 
+#: The objects of up to this many keys are looked up key by key. For more, one listing of all names costs less.
+_MAX_KEYS_TO_LOOK_UP = 32
+
+#: The number of names that one look-up lists.
+_PAGE_SIZE = 32
+
 
 @dataclass(frozen=True)
 class KnownCertificate:
@@ -45,13 +51,31 @@ def _build_object_name(key_id: str, host: str) -> str:
 
 
 def _find_paths(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
-    """Yield the vault paths under a prefix whose names match one of the key IDs or the host."""
+    """Yield the sorted vault paths under a prefix whose names match one of the key IDs or the host."""
     key_parts = {key_id[:_KEY_DIGITS] for key_id in key_ids}
+    if not host and len(key_parts) <= _MAX_KEYS_TO_LOOK_UP:
+        for key_part in sorted(key_parts):
+            yield from _find_paths_of_key(vault, prefix, key_part)
+        return
+
     host_part = notes.hash_host(host)[:_HOST_DIGITS] if host else None
     for path in paging.walk_paths(vault, prefix):
         name = path.removeprefix(prefix)
         if name[:_KEY_DIGITS] in key_parts or name[_KEY_DIGITS : _KEY_DIGITS + _HOST_DIGITS] == host_part:
             yield path
+
+
+def _find_paths_of_key(vault: Vault, prefix: str, key_part: str) -> Iterator[str]:
+    """Yield the vault paths under a prefix whose names start with these digits of a key ID. They sort together."""
+    start = prefix + key_part
+    after = start
+    while True:
+        page = vault.list(prefix, after=after, limit=_PAGE_SIZE)
+        matches = [path for path in page if path.startswith(start)]
+        yield from matches
+        if len(matches) < _PAGE_SIZE:
+            return
+        after = matches[-1]
 
 
 def parse_certificate(host: str, der: bytes) -> KnownCertificate | None:

@@ -23,7 +23,7 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 5. Check the signing register again. Registering a signing key also writes first and checks afterwards, so at least one
    of the two detects the other. A conflict freezes the key and raises an alarm.
 6. Log one event for these keys. The host stores the receipts, with the head of the log.
-7. Record in the vault which archived key is expected at which location.
+7. Record in the vault which archived key is expected at which location, and on which hosts (key_holders.py).
 8. A key that is expected on the host and is missing is lost. The other keys are archived, and then the task fails
    (lost_keys.py).
 """
@@ -34,7 +34,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_va
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
     freezes,
+    key_holders,
     keys_in_vault,
     lost_keys,
     new_archives,
@@ -153,15 +154,33 @@ def run(
         written = _store_archives(
             task, groups, recipients, pending, _summarize_warnings(warnings), reply.relay.get("opened", [])
         )
-        key_ids_by_location = {
-            decision.row["key"]: decision.key_id for decision in decisions if _is_expected_at_location(decision)
-        }
-        location_warnings = lost_keys.record_locations(task.vault, task.host, key_ids_by_location, expected)  # 7
-        warnings += location_warnings
+        warnings += _record_locations(task, decisions, vault_facts, expected)  # 7
 
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
+
+
+def _record_locations(
+    task: ControllerTask[protocol.Options],
+    decisions: Iterable[ArchiveDecision],
+    vault_facts: KeysInVault,
+    expected: lost_keys.ExpectedKeys,
+) -> list[str]:
+    """Record in the vault that the archived keys are expected at their locations on this host; return warnings."""
+    located = [decision for decision in decisions if _is_expected_at_location(decision)]
+    key_ids_by_location = {decision.row["key"]: decision.key_id for decision in located}
+
+    # A key that this run has sealed or revised has a record that names this host.
+    unchanged_ids = [decision.key_id for decision in located if decision.state == "archived"]
+    revisions_by_key = {key_id: vault_facts.list_valid(key_id) for key_id in unchanged_ids}
+    try:
+        key_holders.record_holder(task.vault, task.host, revisions_by_key)
+        if len(unchanged_ids) < len(located):  # a run that archives nothing stays cheap
+            key_holders.index_hosts(task.vault, task.hosts)
+    except VaultForbidden:
+        return [lost_keys.FORBIDDEN_WARNING]
+    return lost_keys.record_locations(task.vault, task.host, key_ids_by_location, expected)
 
 
 def _require_no_lost_keys(

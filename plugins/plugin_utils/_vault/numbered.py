@@ -12,7 +12,7 @@ the series. Adding an object after it is refused, because no reader would find t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from itertools import chain, count
+from itertools import chain, count, takewhile
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -25,19 +25,25 @@ _BATCH_SIZE = 4
 _MAX_WINDOW = 64
 
 
-def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, list[bytes]]:
+def read(
+    vault: Vault, path_of: PathBuilder, names: Iterable[str], starts: Mapping[str, int] | None = None
+) -> dict[str, list[bytes]]:
     """Read several series of vault objects that are numbered 1, 2, ...; return each series' contents by its name.
 
     ``path_of`` builds an object's path from a series name and a number. A series ends at its first missing number, so
     one that does not exist has an empty list. To save requests, all series are read together.
+
+    Args:
+        starts: By series name, the first number to read. The default is 1.
     """
+    first_numbers = starts or {}
     series: dict[str, list[bytes]] = {name: [] for name in names}
     unfinished = set(series)
     window = 1
     while unfinished:
         paths_by_name = {}
         for name in unfinished:
-            start = len(series[name]) + 1
+            start = first_numbers.get(name, 1) + len(series[name])
             paths_by_name[name] = [path_of(name, number) for number in range(start, start + window)]
         objects = vault.read(chain.from_iterable(paths_by_name.values()))
 
@@ -49,6 +55,66 @@ def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, 
                 series[name].append(objects[path])
         window = min(window * 2, _MAX_WINDOW)
     return series
+
+
+def find_ends(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, int]:
+    """Return the last number of each series by its name, or 0 if it is empty, by probing O(log n) numbers of each.
+
+    Use this only for series whose objects are never destroyed: the search may skip a gap.
+    """
+    existing = dict.fromkeys(names, 0)
+    missing: dict[str, int] = {}
+    probes = dict.fromkeys(existing, 1)
+    while probes:
+        names_by_path = {path_of(name, number): name for name, number in probes.items()}
+        found = vault.exists(names_by_path)
+        for path, name in names_by_path.items():
+            number = probes.pop(name)
+            if path in found:
+                existing[name] = number
+            else:
+                missing[name] = number
+
+            if name not in missing:
+                probes[name] = number * 2
+            elif missing[name] - existing[name] > 1:
+                probes[name] = (existing[name] + missing[name]) // 2
+    return existing
+
+
+def read_last(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, bytes]:
+    """Return the last object of each series that has one, by series name. The condition of ``find_ends`` applies."""
+    ends = find_ends(vault, path_of, names)
+    names_by_path = {path_of(name, end): name for name, end in ends.items() if end}
+    return {names_by_path[path]: content for path, content in vault.read(names_by_path).items()}
+
+
+def read_backward(
+    vault: Vault, path_of: PathBuilder, names: Iterable[str], is_too_old: Callable[[bytes], bool]
+) -> dict[str, list[bytes]]:
+    """Return the objects of each series that follow its last one that is too old, oldest first, by series name.
+
+    The condition of ``find_ends`` applies.
+    """
+    ends = find_ends(vault, path_of, names)
+    newest_first: dict[str, list[bytes]] = {name: [] for name in ends}
+    unread = {name: end for name, end in ends.items() if end}
+    window = 1
+    while unread:
+        paths_by_name = {}
+        for name, end in unread.items():
+            paths_by_name[name] = [path_of(name, number) for number in range(end, max(end - window, 0), -1)]
+        objects = vault.read(chain.from_iterable(paths_by_name.values()))
+
+        for name, paths in paths_by_name.items():
+            contents = [objects[path] for path in paths if path in objects]
+            recent = list(takewhile(lambda content: not is_too_old(content), contents))
+            newest_first[name] += recent
+            unread[name] -= len(paths)
+            if len(recent) < len(contents) or not unread[name]:
+                del unread[name]
+        window = min(window * 2, _MAX_WINDOW)
+    return {name: contents[::-1] for name, contents in newest_first.items()}
 
 
 def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, bytes]]:
@@ -65,19 +131,22 @@ def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, byt
             yield path, objects[path]
 
 
-def add(vault: Vault, path_of: PathBuilder, contents: Mapping[str, Callable[[int], bytes]]) -> dict[str, int]:
+def add(
+    vault: Vault, path_of: PathBuilder, contents: Mapping[str, Callable[[int], bytes]], start: int = 1
+) -> dict[str, int]:
     """Append one object to each of several series of numbered vault objects, and return the new numbers by series.
 
     Args:
         path_of: Builds an object's path from a series name and a number.
         contents: By series name, a function that builds the object's content from its number.
+        start: The first number to try. The caller must know that all lower numbers are taken.
 
     Raises:
         DestroyedRefused: A series ends with a destroyed object. The objects of the other series were added.
     """
     assigned: dict[str, int] = {}
     destroyed: list[str] = []
-    pending = dict.fromkeys(contents, 1)
+    pending = dict.fromkeys(contents, start)
     while pending:
         numbers = _find_first_free_numbers(vault, path_of, pending)
         names_by_path = {path_of(name, number): name for name, number in numbers.items()}
