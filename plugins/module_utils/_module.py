@@ -64,7 +64,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
         kwargs: Further arguments of AnsibleModule, such as ``mutually_exclusive``.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    atexit.register(gc.freeze)  # skip garbage collection at exit
+    atexit.register(gc.freeze)  # skip garbage collection at exit; _importing.py has the measurement
     spec = {**argument_spec, **_options.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     # Disable Ansible's masking; see the invariants above.

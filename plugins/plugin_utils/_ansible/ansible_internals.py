@@ -41,7 +41,7 @@ _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycl
 #: The only member of an option that could not be evaluated.
 _UNEVALUATED = "__keyops_unevaluated"
 
-atexit.register(gc.freeze)  # no search for garbage in a process that is ending
+atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
 
 
 class ModuleRunner(ActionBase):
