@@ -134,6 +134,10 @@ class AnsibleNotKnown(HostError):
     """Host results cannot be filtered with this version of ansible-core, so they are not used."""
 
 
+class ServiceError(HostError):
+    """A service was not observed with its new key: it is unknown, did not come back, or serves another certificate."""
+
+
 class StateError(HostError):
     """The host's state (receipts, pending recovery requests) is missing or inconsistent."""
 
@@ -275,6 +279,10 @@ class UnsafeTokenRefused(Refusal):
 
 class NotArchivedRefused(Refusal):
     """A nonsigning key may not be removed, replaced or certified before its archive is verified."""
+
+
+class RotationRefused(Refusal):
+    """The key is due, but replacing it would break a service or split a key that hosts share."""
 
 
 class IssuerRefused(Refusal):

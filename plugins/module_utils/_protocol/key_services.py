@@ -11,6 +11,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
+class VerifyOption(TypedDict):
+    """How the host checks that a service uses its key: by ``port`` or by ``command``."""
+
+    port: int | None
+    address: str | None
+    server_name: str | None
+    command: list[str] | None
+    timeout: int
+
+
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 

@@ -1,0 +1,38 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The one rule for when a certificate, a CRL or a cryptoperiod is due for renewal (docs/reference/rotation.md).
+
+Rotation acts on it, provisioning warns, and the audit reports what is overdue.
+"""
+
+from __future__ import annotations
+
+import datetime
+
+#: The default of ``keyops_rotate_ahead``.
+DEFAULT_AHEAD = datetime.timedelta(days=30)
+#: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
+_SHORT_LIFETIME = datetime.timedelta(days=10)
+
+
+def compute_lead_time(
+    start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta
+) -> datetime.timedelta:
+    """Return how long before its end a validity period is due: ``ahead``, but at most a third or half of the period."""
+    lifetime = end - start
+    divisor = 2 if lifetime < _SHORT_LIFETIME else 3
+    return min(ahead, lifetime / divisor)
+
+
+def compute_due_time(start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta) -> datetime.datetime:
+    """Return the time from which a validity period is due for renewal."""
+    return end - compute_lead_time(start, end, ahead)
+
+
+def compute_overdue_time(
+    start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta
+) -> datetime.datetime:
+    """Return the time by which a scheduled rotation should have renewed a validity period: halfway from due to end."""
+    return end - compute_lead_time(start, end, ahead) / 2

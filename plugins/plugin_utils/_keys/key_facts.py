@@ -1,0 +1,147 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The inputs of a key's plan (key_plans.py): its options, the host's facts, the vault's facts and the run's criteria."""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+
+
+@dataclass(frozen=True)
+class KeyOptions:
+    """The options of a key's item that affect its plan.
+
+    Attributes:
+        key: The key's path or URI.
+        algorithm: The desired algorithm; None accepts any.
+        certificate: The path of the certificate, if the key has one.
+        can_certify: Whether the run can obtain a certificate: the item has a CSR and an issuer.
+        issuer_id: The identity of the desired issuer, if it is known.
+        issuer_not_after: The earliest expiry in that issuer's own chain, if it is known.
+    """
+
+    key: str
+    algorithm: str | None = None
+    certificate: str | None = None
+    can_certify: bool = False
+    issuer_id: str | None = None
+    issuer_not_after: datetime.datetime | None = None
+    reuse_key: bool = False
+    split_shared: bool = False
+
+
+@dataclass(frozen=True)
+class InstalledCertificate:
+    """The certificate of the key in use.
+
+    Attributes:
+        chain_not_after: The earliest expiry among the CA certificates that are installed with it.
+        issuer_id: The identity of its issuer, if this collection installed it.
+        renew_after: The time from which its CA asks for renewal (RFC 9773).
+    """
+
+    not_before: datetime.datetime
+    not_after: datetime.datetime
+    chain_not_after: datetime.datetime | None = None
+    issuer_id: str | None = None
+    renew_after: datetime.datetime | None = None
+
+    @property
+    def end(self) -> datetime.datetime:
+        """The time from which clients reject the certificate, because it or its chain has expired."""
+        return min(self.not_after, self.chain_not_after or self.not_after)
+
+
+@dataclass(frozen=True)
+class Successor:
+    """The key that is to replace the key in use.
+
+    Attributes:
+        file_time: The modification time of its file; None on a token.
+        issuer_id: The identity of its certificate's issuer, if this collection installed that certificate.
+        problem: Why it cannot be activated yet.
+        needs_revocation: Its certificate was refused, and no other may be ordered until the operator removes it.
+    """
+
+    key_id: str
+    algorithm: str | None = None
+    file_time: datetime.datetime | None = None
+    issuer_id: str | None = None
+    problem: str | None = None
+    needs_revocation: bool = False
+
+
+@dataclass(frozen=True)
+class HostFacts:
+    """What the host has for one key.
+
+    Attributes:
+        key_id: The ID of the key in use, or None if there is none.
+        file_time: The modification time of the key file. It counts only for a key without records.
+        is_switched: The key has replaced its predecessor, and the services have not been observed with it yet.
+        is_delivered: The key is missing because it was delivered to its owner and then removed.
+        obstacle: Why the host would refuse to switch this key, with the remedy.
+    """
+
+    key_id: str | None
+    algorithm: str | None = None
+    usage: str | None = None
+    file_time: datetime.datetime | None = None
+    certificate: InstalledCertificate | None = None
+    successor: Successor | None = None
+    is_switched: bool = False
+    is_delivered: bool = False
+    obstacle: str | None = None
+
+
+@dataclass(frozen=True)
+class VaultFacts:
+    """What the vault knows about one key; without a vault, nothing.
+
+    Attributes:
+        generated: The time of the key's first record.
+        banned: The time at which the key was banned as compromised.
+        successor_generated: The time of the successor's first record.
+        is_successor_banned: The successor is banned, too.
+        using_hosts: The other hosts that decrypt with the same key.
+        former_hosts: The other hosts that did so, and have replaced it.
+    """
+
+    generated: datetime.datetime | None = None
+    banned: datetime.datetime | None = None
+    successor_generated: datetime.datetime | None = None
+    is_successor_banned: bool = False
+    using_hosts: tuple[str, ...] = ()
+    former_hosts: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Criteria:
+    """The time, and the validated options that determine when keys are rotated and removed.
+
+    Attributes:
+        ahead: The longest time before its expiry at which a certificate or cryptoperiod is due.
+        key_ids: The keys to rotate.
+        before: Keys that were generated before this time are rotated.
+        keep: How long a predecessor is kept after its replacement. If empty, only the policy decides.
+        compromised: The stolen keys of the present incident. They count as banned, and their copies are removed.
+        fresh_key_ids: The successors that this run has generated.
+    """
+
+    now: datetime.datetime
+    ahead: datetime.timedelta = due_dates.DEFAULT_AHEAD
+    key_ids: frozenset[str] = frozenset()
+    before: datetime.datetime | None = None
+    keep: str = ""
+    policy: Policy | None = field(default=None, repr=False)
+    compromised: frozenset[str] = frozenset()
+    fresh_key_ids: frozenset[str] = frozenset()
