@@ -30,6 +30,19 @@ options:
     type: str
     choices: [keyCompromise, cessationOfOperation]
     default: cessationOfOperation
+  create_crl:
+    description:
+      - Whether a task without O(certificates) signs the first CRL of a CA that has no records.
+      - With V(false), such a CA is left unchanged, and so is one whose certificate lacks the key usage C(cRLSign).
+    type: bool
+    default: true
+    version_added: 1.1.0
+  days:
+    description:
+      - The validity period of the certificates that the CA issues.
+      - If it is set, the task warns some months before the expiry of the CA's own certificate begins to shorten them.
+    type: int
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
@@ -81,7 +94,7 @@ serials:
   elements: str
 crl:
   description: Path of the CRL in PEM. C(crl.der) is in the same directory.
-  returned: on success, unless all certificates are from other issuers
+  returned: on success, unless all certificates are from other issuers, or O(create_crl=false) skips the CA
   type: str
 next_update:
   description: When the CRL expires. V(null) in check mode if there is none yet.
@@ -101,6 +114,8 @@ ARGUMENT_SPEC = {
     **_options.CA,
     "certificates": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "default": "cessationOfOperation"},
+    "create_crl": {"type": "bool", "default": True},
+    "days": {"type": "int"},
 }
 
 

@@ -56,6 +56,7 @@ SAFE = {
     },
     "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME},
     "module_utils/_ca/crl.py": {"Crl.write": OWN_NAME},
+    "module_utils/_ca/revocation_index.py": {"update": OWN_NAME},
     "module_utils/_data/earlier_outcomes.py": {"remove": STATE, "write": STATE},
     "module_utils/_data/efs/efs_decryption.py": {
         "Writer._commit_output": DECRYPTED,
@@ -78,9 +79,11 @@ SAFE = {
     "module_utils/_certification/installed_certificates.py": {"store": STATE},
     "module_utils/_certification/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
     "module_utils/_tasks/key_certificate.py": {
-        "_install_certificates": NO_KEY,
-        "run": "a CA's reply at a name that the collection derives, after it was evaluated",
+        "_write_files": NO_KEY,
+        "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",
     },
+    "module_utils/_certification/certificate_restore.py": {"restore": "only certificates; a shared file keeps its key"},
+    "module_utils/_certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
     "module_utils/_tasks/key_services.py": {"_update_loaded_version": STATE, "run": NO_KEY},
     "module_utils/_certification/refused_certificates.py": {"remove_note": STATE, "store": STATE},
     "module_utils/_tasks/requester_certificate.py": {"run": "replaces only a self-signed certificate"},
@@ -108,7 +111,6 @@ SAFE = {
         "run": "the state directory; its requester's key only signs, and its ephemeral keys serve open requests"
     },
     "module_utils/_tasks/key_rotation.py": {
-        "_keep_encoding": "writes the same key as DER",
         "_remove_signing_key": CERTIFICATE,
         "_switch": "the old key has its second name before the successor takes the first",
     },
@@ -121,9 +123,15 @@ SAFE = {
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
         "activate_public_files": CERTIFICATE,
+        "complete_switch": "removes a second hard link to the key in use",
         "write_pending_switch": STATE,
     },
-    "module_utils/_rotation/replaced_keys.py": {"add": STATE},
+    "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
+    "module_utils/_rotation/key_formats.py": {"_rewrite": "writes the same key in another format"},
+    "module_utils/_rotation/key_restore.py": {
+        "_remove_second_names": CERTIFICATE,
+        "_swap_files": "the new key has its second name before the old key takes the first",
+    },
     "module_utils/_rotation/rotation_on_tokens.py": {
         "_relabel_key": "the same key exists under its new label",
         "_remove_orphaned_public_key": FRAGMENT,

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
     certificate_signature,
@@ -46,6 +47,8 @@ except ImportError as error:
 
 #: The allowance for relying parties whose clocks are slow.
 BACKDATING = datetime.timedelta(hours=1)
+#: The time to replace a CA and to have clients trust its successor. A short-lived CA gets a third of its lifetime.
+_EXPIRY_NOTICE = datetime.timedelta(days=90)
 _KNOWN_EXTENSIONS = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
@@ -66,7 +69,10 @@ class CertificateAuthority:
             additional_extensions.check_oid(oid)
         self._allowed_extensions = extensions
         self.chain = _parse_chain(content)
-        self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
+        try:
+            self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
+        except (ValueError, UnsupportedAlgorithm) as error:
+            raise OptionError("certificate: its public key is damaged or unsupported; use another CA") from error
 
         for certificate, issuer in zip(self.chain, self.chain[1:]):
             if certificate.issuer != issuer.subject:
@@ -80,12 +86,39 @@ class CertificateAuthority:
     def check_key(self, key: Any) -> None:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
         if identity.key_id_of_public_key(key.public_key()) != self.key_id:
-            raise OptionError("certificate: the first certificate does not match key")
+            raise OptionError("certificate: the first certificate does not match key; give the certificate of that key")
+        self.check_validity()
+
+    def check_validity(self) -> None:
+        """Raise OptionError unless the CA's whole chain is valid now."""
         if not self.not_before <= times.now() < self.not_after:
             raise OptionError(
                 f"certificate: the CA certificate is expired or not yet valid (valid from {self.not_before} to "
-                f"{self.not_after})"
+                f"{self.not_after}); renew it, or check the clock"
             )
+
+    def list_expiry_warnings(self, days: int, now: datetime.datetime) -> list[str]:
+        """Return a warning if the chain expires so soon that the operator must prepare its replacement.
+
+        The notice period ends when certificates for ``days`` days no longer get their full lifetime. The text is the
+        same for all hosts, so that Ansible shows it once.
+        """
+        first_to_expire = min(self.chain, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
+        lifetime = self.not_after - get_utc_time(first_to_expire, "not_valid_before")
+        notice = min(_EXPIRY_NOTICE, lifetime / 3)
+        if (self.not_after - now - notice).days >= days:
+            return []
+
+        subject = escape_controls(first_to_expire.subject.rfc4514_string())
+        expiry = times.format_time(self.not_after)
+        if now < self.not_after:
+            problem = f"expires at {expiry}, and no certificate from it lasts longer (days is {days})"
+        else:
+            problem = f"expired at {expiry}, so its certificates are invalid"
+        return [
+            f"The CA certificate {subject} {problem}. Renew it in the file that issuer.authority.certificate names, or "
+            "configure a new CA, and have clients trust it"
+        ]
 
     @property
     def may_sign_crls(self) -> bool:
@@ -114,13 +147,11 @@ class CertificateAuthority:
         csr, content = _parse_csr(csr_pem, self._allowed_extensions)
         self._check_constraints(csr, content)
 
-        not_before = max(times.now() - BACKDATING, self.not_before)
+        not_before, not_after = compute_validity(days, self)
         builder = x509.CertificateBuilder(
             self.chain[0].subject, csr.subject, csr.public_key(), x509.random_serial_number()
         )
-        # The validity period includes its first and its last second (RFC 5280 section 4.1.2.5).
-        not_after = not_before + datetime.timedelta(days=days, seconds=-1)
-        builder = builder.not_valid_before(not_before).not_valid_after(min(not_after, self.not_after))
+        builder = builder.not_valid_before(not_before).not_valid_after(not_after)
 
         # The CA's own extensions replace any that the CSR requests.
         subject_key_identifier = x509.SubjectKeyIdentifier.from_public_key(csr.public_key())
@@ -171,6 +202,18 @@ class CertificateAuthority:
     def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
         return certificate_signature.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
+
+
+def compute_validity(days: int, ca: CertificateAuthority | None) -> tuple[datetime.datetime, datetime.datetime]:
+    """Return notBefore and notAfter of a certificate that is issued now, within the CA's own period if it is known."""
+    not_before = times.now() - BACKDATING
+    if ca is not None:
+        not_before = max(not_before, ca.not_before)
+    # The validity period includes its first and its last second (RFC 5280 section 4.1.2.5).
+    not_after = not_before + datetime.timedelta(days=days, seconds=-1)
+    if ca is not None:
+        not_after = min(not_after, ca.not_after)
+    return not_before, not_after
 
 
 def build_url_extensions(options: UrlOptions) -> list[x509.ExtensionType]:
@@ -224,7 +267,7 @@ def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
             if not constraints or not constraints.ca or not may_sign_certificates:
                 raise OptionError(
                     f"certificate: {certificate.subject.rfc4514_string()} is not a CA certificate that may sign "
-                    "certificates"
+                    "certificates; give the CA's own certificate, followed by its issuers"
                 )
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.DuplicateExtension) as error:
         raise OptionError(f"certificate: it cannot be read: {error}") from error

@@ -21,7 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
+    draft_files,
+    file_locks,
+    file_owners,
+    safe_directories,
+    safe_files,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 
 try:
@@ -32,10 +38,14 @@ except ImportError as error:
 
 KEY_COMPROMISE = "keyCompromise"
 REASONS = (KEY_COMPROMISE, "cessationOfOperation")
+CRL_PEM = "crl.pem"
+CRL_DER = "crl.der"
 _FORMAT = "keyops-revoked/1"
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
 #: In seconds. It is long because all hosts of a play may use one CA at once.
 _LOCK_TIMEOUT = 300.0
+#: The number of certificates that are written at once, each with an open descriptor.
+_BATCH_SIZE = 256
 
 
 @dataclass(frozen=True)
@@ -76,14 +86,57 @@ class Records:
         if os.path.lexists(self.path) and os.stat(self.path).st_uid not in (0, os.geteuid()):
             raise FileError(f"{self.path}: the directory belongs to another user")
 
+    def exists(self) -> bool:
+        """Return whether the directory exists, or raise FileError if this process cannot tell."""
+        try:
+            os.stat(self.path)
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+        except OSError as error:
+            raise safe_directories.explain_error(error, self.path) from error
+        return True
+
+    def is_in_use(self) -> bool:
+        """Return whether the CA has a CRL, or has recorded a certificate or a revocation."""
+        if os.path.lexists(os.path.join(self.path, CRL_PEM)):
+            return True
+        return bool(self._list_files("issued", ".pem") or self._list_files("revoked", ".json"))
+
+    @contextlib.contextmanager
+    def open_file(self, name: str) -> Iterator[int | None]:
+        """Yield a descriptor to read a part of a file in the directory, or None if it is missing. Raise FileError."""
+        path = os.path.join(self.path, name)
+        if not os.path.lexists(path):
+            yield None
+            return
+        try:
+            with safe_directories.open_directory(self.path) as directory:
+                file = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
+            try:
+                yield file
+            finally:
+                os.close(file)
+        except OSError as error:
+            raise safe_directories.explain_error(error, path) from error
+
     def add_issued(self, certificates: Iterable[x509.Certificate]) -> None:
-        """Durably record issued certificates."""
+        """Durably record issued certificates.
+
+        Unlike ``safe_files.write_new``, this does not list the directory, which grows with each certificate.
+        """
+        issued_path = os.path.join(self.path, "issued")
         files = []
         for certificate in certificates:
             name = f"{identity.key_id_of_public_key(certificate.public_key())}-{certificate.serial_number:x}.pem"
             content = certificate.public_bytes(serialization.Encoding.PEM)
-            files.append(safe_files.NewFile(os.path.join(self.path, "issued", name), content, 0o644))
-        safe_files.write_new(files)
+            files.append(safe_files.NewFile(os.path.join(issued_path, name), content, 0o644))
+        for start in range(0, len(files), _BATCH_SIZE):
+            with safe_directories.open_directory(issued_path, for_writing=True) as directory:
+                _create_files(directory, files[start : start + _BATCH_SIZE])
+
+    def remove_abandoned_files(self) -> None:
+        """Remove the temporary files that a killed ``add_issued`` left on a file system without ``O_TMPFILE``."""
+        safe_files.remove_abandoned_files(os.path.join(self.path, "issued"))
 
     def list_issued(self) -> list[tuple[str, str]]:
         """Return the key ID and hexadecimal serial number of each recorded certificate."""
@@ -119,6 +172,23 @@ class Records:
             return []
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
+
+
+def _create_files(directory: int, files: Iterable[safe_files.NewFile]) -> None:
+    """Create files in an open directory, atomically and durably, or raise FileError."""
+    with contextlib.ExitStack() as stack:
+        drafts = []
+        for file in files:
+            try:
+                draft = draft_files.Draft(file, directory, file_owners.find_owner_ids(None, None))
+            except OSError as error:
+                raise safe_directories.explain_error(error, file.path) from error
+            stack.callback(draft.close)
+            drafts.append(draft)
+        draft_files.sync([draft.descriptor for draft in drafts])
+        for draft in drafts:
+            draft.link()
+        draft_files.sync([directory])
 
 
 def _build_lock_error(_subject: str, holder: str) -> FileError:

@@ -14,14 +14,19 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     BACKDATING,
     CertificateAuthority,
     get_utc_time,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
+    CRL_DER,
+    CRL_PEM,
+    Records,
+    Revocation,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
     StateError,
     record_missing_library,
 )
@@ -48,12 +53,12 @@ class Crl:
             OptionError: ``days``, the validity period of a new CRL, is out of range.
             StateError: The CRL is damaged.
         """
-        if not 1 <= days <= 3650:
-            raise OptionError("crl_days: it must be 1 to 3650")
+        ca_settings.check_crl_days(days)
         self._ca = ca
-        self._period = datetime.timedelta(days=days)
-        self.path = os.path.join(records.path, "crl.pem")
-        self._der_path = os.path.join(records.path, "crl.der")
+        self._records = records
+        self._days = days
+        self.path = os.path.join(records.path, CRL_PEM)
+        self._der_path = os.path.join(records.path, CRL_DER)
 
         file = safe_files.read_existing(self.path, _MAX_SIZE)
         try:
@@ -93,8 +98,7 @@ class Crl:
         if der_file is None or der_file.content != self._current.public_bytes(Encoding.DER):
             return True
 
-        remaining = get_utc_time(self._current, "next_update") - times.now()
-        is_fresh = self._period * 2 / 3 < remaining <= self._period
+        is_fresh = crl_dates.is_fresh(get_utc_time(self._current, "next_update"), self._days)
         return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
@@ -107,7 +111,7 @@ class Crl:
         this_update = now - BACKDATING
         for revocation in revocations.values():
             this_update = max(this_update, times.parse(revocation.revoked_at))
-        builder = builder.last_update(this_update).next_update(now + self._period)
+        builder = builder.last_update(this_update).next_update(now + datetime.timedelta(days=self._days))
         builder = builder.add_extension(self._ca.build_key_identifier(), critical=False)
 
         # The time keeps the numbers increasing even if the last CRL was lost.
@@ -119,6 +123,14 @@ class Crl:
         der_file = safe_files.NewFile(self._der_path, signed.public_bytes(Encoding.DER), 0o644)
         safe_files.replace_all([pem_file, der_file])
         self._current = signed
+        self._entries = {serial: revocation.reason for serial, revocation in revocations.items()}
+        # This run has read all revocations anyway, so it also does the cleanup that takes longer with the history.
+        self._records.remove_abandoned_files()
+
+    def update_index(self, revocations: Mapping[str, Revocation]) -> None:
+        """Index the revocations if there are any, and the CRL lists them all."""
+        if revocations and not self.find_unlisted(revocations):
+            revocation_index.update(self._records, revocations.values())
 
     def _read_number(self) -> int:
         """Return the current CRL number, or 0 if there is none."""

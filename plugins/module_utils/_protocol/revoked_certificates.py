@@ -16,6 +16,8 @@ class Options(CaOptions):
 
     certificates: list[str]
     reason: str
+    create_crl: bool
+    days: int | None
 
 
 class CrlResult(TypedDict):

@@ -7,16 +7,24 @@
 2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
 3. The revocations are recorded, and then the CRL is written. The key is loaded only if a new CRL is due.
 
-A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due.
+A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due;
+with ``create_crl: false``, only for a CA that is in use.
 """
 
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Mapping, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
+    CRL_PEM,
+    KEY_COMPROMISE,
+    Records,
+    Revocation,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -59,7 +67,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     extra: Mapping[str, object] = {}
     changed = False
     error_class = IssuerRefused.__name__
-    if revocable or not certificates:
+    if revocable or (not certificates and _needs_crl(task.params, ca)):
         try:
             changed, newly_listed, extra = _revoke(task, ca, revocable)
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
@@ -73,7 +81,16 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
             error_class = type(error).__name__
 
     results = [rows[certificate] for certificate in certificates]
-    return FlowResult(changed, results, relay=error_class, extra=extra)
+    days = task.params.get("days")
+    warnings = [] if days is None else ca.list_expiry_warnings(days, times.now())
+    return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
+
+
+def _needs_crl(params: protocol.Options, ca: CertificateAuthority) -> bool:
+    """Return whether a task without certificates must examine the CA's CRL."""
+    if params.get("create_crl", True):
+        return True
+    return ca.may_sign_crls and Records(params["records"], params["certificate"], ca.key_id).is_in_use()
 
 
 def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
@@ -119,6 +136,11 @@ def _revoke(
         raise FileError(f"{error}. Set records of the CA to a writable directory") from error
 
     with contextlib.nullcontext() if task.check_mode else records.locked():
+        if not certificates:
+            unchanged = _describe_current_crl(ca, records, params["crl_days"])
+            if unchanged is not None:
+                return False, [], unchanged
+
         crl = Crl(ca, records, params["crl_days"])
         revocations = records.read_revocations()
         new = _list_new_revocations(records, revocations, certificates, params["reason"])  # 2
@@ -134,9 +156,20 @@ def _revoke(
                 if not task.check_mode:
                     records.add_revocations(new)
                     crl.write(revocations, key)
+        if not task.check_mode:
+            crl.update_index(revocations)
 
     serials = [revocation.serial for revocation in unlisted]
     return is_due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": serials}
+
+
+def _describe_current_crl(ca: CertificateAuthority, records: Records, days: int) -> protocol.CrlResult | None:
+    """Return the module's return values if the CRL is fresh and the index shows that it is complete; else None."""
+    ca_settings.check_crl_days(days)
+    next_update = crl_dates.read_fresh_next_update(ca, records, days)
+    if next_update is None or not revocation_index.is_current(records):
+        return None
+    return {"crl": os.path.join(records.path, CRL_PEM), "next_update": times.format_time(next_update), "serials": []}
 
 
 def _list_new_revocations(

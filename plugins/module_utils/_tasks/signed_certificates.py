@@ -7,26 +7,26 @@
    were revoked as compromised. Check mode stops here.
 2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due.
 
-If the default directory of the records is read-only, step 2 is skipped with a warning.
+If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
+if the CRL is due, or their index (_ca/revocation_index.py) is not current.
 """
 
 from __future__ import annotations
 
 import contextlib
+from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     CertificateAuthority,
     build_url_extensions,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
     IssuerRefused,
-    OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
@@ -40,74 +40,84 @@ except ImportError as error:
     record_missing_library(error)
 
 
+class _Revocations:
+    """The CA's revocations as an issuance needs them. Use it while the records are locked."""
+
+    def __init__(self, ca: CertificateAuthority, records: Records, crl_days: int) -> None:
+        """Read the revocations unless the index suffices. Raise StateError if they are damaged or incomplete."""
+        self._ca = ca
+        self._records = records
+        self._crl: Crl | None = None
+        is_fresh = not ca.may_sign_crls or crl_dates.read_fresh_next_update(ca, records, crl_days) is not None
+        if is_fresh and revocation_index.is_current(records):
+            return
+
+        self._crl = Crl(ca, records, crl_days)
+        self._by_serial = records.read_revocations()
+        self._crl.check_complete(self._by_serial)
+        self._compromise_times = revocation_index.collect_compromise_times(self._by_serial.values())
+
+    def find_compromise_time(self, key_id: str) -> str | None:
+        """Return when a key was revoked as compromised, or None if it was not."""
+        if self._crl is None:
+            return revocation_index.find_compromise_time(self._records, key_id)
+        return self._compromise_times.get(key_id)
+
+    def refresh_crl(self, key: Any) -> bool:
+        """Sign a new CRL if one is due, update the index, and return whether the CRL has changed."""
+        if self._crl is None:
+            return False
+        is_due = self._ca.may_sign_crls and self._crl.is_due(self._by_serial)
+        if is_due:
+            self._crl.write(self._by_serial, key)
+        self._crl.update_index(self._by_serial)
+        return is_due
+
+
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
     """Issue a certificate for each CSR with a CA key on this host, record it, and refresh the CRL if that is due."""
     params = task.params
-    if not 1 <= params["days"] <= 36500:
-        raise OptionError("days: it must be 1 to 36500")
-    chain_file = safe_files.read_file(params["certificate"], follow_links=True)
-    ca = CertificateAuthority(chain_file, params.get("extensions", ()))
-    if params["crl_url"] and not ca.may_sign_crls:
-        raise OptionError("crl_url: the CA certificate lacks the key usage cRLSign; reissue it, or omit crl_url")
-
+    ca_settings.check_values(params)
+    ca = ca_settings.load_ca(params)
     records = Records(params["records"], params["certificate"], ca.key_id)
-    warnings = _check_records(records, params)
+    warnings = ca_settings.check_records(records, params)
     writes_records = not (task.check_mode or warnings)
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
         with records.locked() if writes_records else contextlib.nullcontext():
-            crl = Crl(ca, records, params["crl_days"])
-            revocations = records.read_revocations()
-            crl.check_complete(revocations)
-            builders, errors = _prepare_certificates(ca, params, list(revocations.values()))  # 1
+            revocations = _Revocations(ca, records, params["crl_days"])
+            builders, errors = _prepare_certificates(ca, params, revocations)  # 1
 
             signed = {}
             if not task.check_mode:
                 for index, builder in builders.items():
                     signed[index] = certificate_signature.sign(builder, key)
 
-            refreshes_crl = writes_records and ca.may_sign_crls and crl.is_due(revocations)
+            has_new_crl = False
             if writes_records:  # 2
                 records.add_issued(signed.values())
-            if refreshes_crl:
-                crl.write(revocations, key)
+                has_new_crl = revocations.refresh_crl(key)
 
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
-    return FlowResult(bool(builders) or refreshes_crl, rows, warnings=warnings)
-
-
-def _check_records(records: Records, params: protocol.Options) -> list[str]:
-    """Check that the CA can write the directory in which it records issued and revoked certificates.
-
-    If it cannot, return a warning, or raise FileError if the option ``records`` or ``crl_url`` is set.
-    """
-    try:
-        records.check_writable()
-    except FileError as error:
-        if params["records"] or params["crl_url"]:
-            raise FileError(f"records: {error}") from error
-        return [
-            f"The CA does not record what it issues and cannot revoke ({error}). Set records to a writable directory"
-        ]
-    return []
+    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings)
 
 
 def _prepare_certificates(
-    ca: CertificateAuthority, params: protocol.Options, revocations: list[Revocation]
+    ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
-    compromised = {revocation.key_id: revocation for revocation in revocations if revocation.reason == KEY_COMPROMISE}
     url_extensions = build_url_extensions(params)
     builders = {}
     errors = {}
     for index, csr_pem in enumerate(params["requests"]):
         try:
             key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions)
-            if key_id in compromised:
+            compromise_time = revocations.find_compromise_time(key_id)
+            if compromise_time is not None:
                 raise IssuerRefused(
-                    f"the key {key_id[:16]}... was revoked as compromised at {compromised[key_id].revoked_at}, and is "
+                    f"the key {key_id[:16]}... was revoked as compromised at {compromise_time}, and is "
                     "never certified again; replace the key"
                 )
             builders[index] = builder

@@ -1,0 +1,92 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide from its first bytes whether a CA's CRL is fresh, at a cost that does not depend on its entries.
+
+A CRL is due when a third of its period has passed. That is earlier than a certificate with the same lifetime
+(plugin_utils/_certificates/due_dates.py), because a CRL has yet to be published, and relying parties cache it.
+A CRL that is not recognized here is not fresh: crl.py then reads all of it, and decides.
+"""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_DER, CRL_PEM, Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+
+_HEAD_SIZE = 4096
+_PEM_BEGIN = b"-----BEGIN X509 CRL-----"
+_UTC_TIME = 0x17
+
+
+def is_fresh(next_update: datetime.datetime, days: int) -> bool:
+    """Return whether a CRL has more than two thirds of ``days`` left, and not more than all of them."""
+    period = datetime.timedelta(days=days)
+    return period * 2 / 3 < next_update - times.now() <= period
+
+
+def read_fresh_next_update(ca: CertificateAuthority, records: Records, days: int) -> datetime.datetime | None:
+    """Return the nextUpdate of the CA's CRL if it is fresh, names this CA and begins alike in both files; else None."""
+    der_head = _read_head(records, CRL_DER)
+    pem_head = _read_head(records, CRL_PEM)
+    try:
+        fields = _parse_head(der_head)
+        if fields != _parse_head(_decode_pem_head(pem_head)):
+            return None
+        issuer, _this_update, encoded_next_update = fields
+        next_update = _parse_time(encoded_next_update)
+    except (FormatError, ValueError):
+        return None
+
+    if issuer.whole == ca.chain[0].subject.public_bytes() and is_fresh(next_update, days):
+        return next_update
+    return None
+
+
+def _read_head(records: Records, name: str) -> bytes:
+    """Return the first bytes of a file in the CA's directory, or none if it is missing."""
+    with records.open_file(name) as file:
+        return b"" if file is None else os.read(file, _HEAD_SIZE)
+
+
+def _decode_pem_head(head: bytes) -> bytes:
+    """Decode the beginning of a PEM CRL, or raise ValueError."""
+    body = head.partition(_PEM_BEGIN)[2].partition(b"-")[0]
+    digits = b"".join(body.split())
+    return base64.b64decode(digits[: len(digits) // 4 * 4])
+
+
+def _parse_head(head: bytes) -> list[der.Element]:
+    """Return the issuer, thisUpdate and nextUpdate of a version 2 CRL (RFC 5280 section 5.1), or raise FormatError."""
+    certificate_list = _strip_sequence_header(head)
+    signed_part = _strip_sequence_header(certificate_list)
+    fields = []
+    offset = 0
+    for _name in ("version", "signature", "issuer", "thisUpdate", "nextUpdate"):
+        element = der.read_first(signed_part, offset)
+        fields.append(element)
+        offset += len(element.whole)
+    return fields[2:]
+
+
+def _strip_sequence_header(data: bytes) -> bytes:
+    """Return what follows the tag and length of a SEQUENCE, whose content may be incomplete."""
+    if len(data) < 2 or data[0] != der.SEQUENCE:
+        raise FormatError("it is not a CRL")
+    length_size = data[1] & 0x7F if data[1] & 0x80 else 0
+    return data[2 + length_size :]
+
+
+def _parse_time(element: der.Element) -> datetime.datetime:
+    """Parse a UTCTime or GeneralizedTime (RFC 5280 section 4.1.2.5), or raise FormatError or ValueError."""
+    text = element.body.decode("ascii")
+    if element.tag == _UTC_TIME:
+        century = "20" if text < "50" else "19"
+        text = century + text
+    return times.parse(f"{text[:4]}-{text[4:6]}-{text[6:8]}T{text[8:10]}:{text[10:12]}:{text[12:]}")
