@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
@@ -28,15 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     WITHDRAW,
     ChallengeRequest,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import (
-    Options as SigningOptions,
-)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import (
     Options as EngineOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep, HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, issuers
 
 
 @dataclass(frozen=True)
@@ -101,10 +97,7 @@ def _validate_options(spec: ArgumentSpec, options: dict[str, Any], context: Issu
 
     Warnings are added to ``context.warnings``. Raise OptionError if a setting is invalid.
     """
-    try:
-        params, warnings = validation.read(spec, options)
-    except OptionError as error:
-        raise OptionError(f"issuer: {error}") from error
+    params, warnings = issuer_settings.read_options(spec, options)
     context.warnings.extend(warnings)
     return params
 
@@ -120,20 +113,13 @@ def _sign_with_file_ca(
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
     csrs = [order["request"] for order in orders]
-    options = {**settings, "requests": csrs, "on_refusal": "skip"}
-    params = cast(SigningOptions, _validate_options(_options.SIGNING_CA, options, context))
-    if params["certificate"]:
-        params["certificate"] = os.path.join(context.playbook_dir, params["certificate"])
-    if params["records"]:
-        params["records"] = os.path.join(context.playbook_dir, params["records"])
+    params, warnings = issuer_settings.read_ca_options(settings, context.playbook_dir, csrs)
+    context.warnings.extend(warnings)
 
     outcome = run_flow(signed_certificates.run, HostTask(params))
     if isinstance(outcome, FlowResult):
         return {"results": outcome.results, "warnings": outcome.warnings}
-    return {
-        **outcome,
-        "msg": f"the CA with the key {_masking.quote_value(params['key'])} cannot sign: {outcome['msg']}",
-    }
+    return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
 
 
 def _sign_with_pki_engine(

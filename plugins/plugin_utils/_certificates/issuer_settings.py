@@ -1,0 +1,42 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Convert an issuer's settings to the validated options of its module."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+
+
+def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
+    """Return an issuer's options with their defaults, and warnings about them. Raise OptionError if one is invalid."""
+    try:
+        return validation.read(spec, options)
+    except OptionError as error:
+        raise OptionError(f"issuer: {error}") from error
+
+
+def read_ca_options(
+    settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = ()
+) -> tuple[Options, list[str]]:
+    """Return the options of signed_certificates for a CA on the controller, and warnings about them."""
+    validated, warnings = read_options(_options.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"})
+    params = cast(Options, validated)
+    if params["certificate"]:
+        params["certificate"] = os.path.join(playbook_dir, params["certificate"])
+    if params["records"]:
+        params["records"] = os.path.join(playbook_dir, params["records"])
+    return params, warnings
+
+
+def describe_ca(params: Options) -> str:
+    """Return the name of a CA for a message, without a PIN or pasted key material."""
+    return f"the CA with the key {_masking.quote_value(params['key'])}"
