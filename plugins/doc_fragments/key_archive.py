@@ -71,6 +71,29 @@ options:
     type: bool
     default: false
     version_added: 1.1.0
+  keystores:
+    description:
+      - PKCS#12 keystores in the directories of the keys, such as that of a Java service. They are not archived.
+      - Encrypted certificates in a key's directory prevent its archiving, because one of them might let it sign. These
+        keystores are decrypted instead, and their certificates count as usage evidence.
+      - An item whose file is missing, or is not a PKCS#12 file, has no effect.
+    type: list
+    elements: dict
+    default: []
+    version_added: 1.1.0
+    suboptions:
+      key:
+        description: Absolute path of the keystore.
+        type: str
+        required: true
+      passphrase:
+        description: >-
+          Passphrase of the keystore, and of the files whose names add a suffix to its name, such as its successor and
+          its predecessors.
+        type: str
+      rotation_dir:
+        description: The directory in which rotation keeps the successor and the predecessors of the keystore.
+        type: path
   key_owner:
     description: >-
       The person or service that the keys belong to. Recovery agents compare it with the name that they got out of band.

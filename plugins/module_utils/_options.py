@@ -268,6 +268,13 @@ NEW_KEYS: ArgumentSpec = {
 _ARCHIVE_SETTINGS: ArgumentSpec = {
     "key_owner": {"type": "str", "required": True, "no_log": False},
     "predecessors": {"type": "bool", "default": False},
+    "keystores": {
+        "type": "list",
+        "elements": "dict",
+        "default": [],
+        "no_log": False,
+        "options": {**EXISTING_KEY, "rotation_dir": {"type": "path"}},
+    },
     "search": {"type": "list", "elements": "path", "default": []},
     "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
@@ -454,6 +461,7 @@ CERTIFIED_KEYS: ArgumentSpec = {
             "renew": {"type": "bool", "default": False},
             "renew_days": {"type": "int", "default": 0},
             "replaces": {"type": "str"},
+            "rotation_dir": {"type": "path"},
             **SIGNING_CSR_CONTENT,
         },
     },

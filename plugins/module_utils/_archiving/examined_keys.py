@@ -13,6 +13,9 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keystore_passphrases import (
+    KeystorePassphrases,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ArchiveRefusal,
@@ -130,7 +133,8 @@ def _gather_evidence(
     _require_absolute_paths("authorized_keys", params["authorized_keys"])
     ssh_paths = SshPaths(extra=tuple(params["authorized_keys"]))
     state_dir = _receipts.choose_state_dir(params["state_dir"])
-    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings)
+    passphrases = KeystorePassphrases([*params["keys"], *params["keystores"]])
+    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings, passphrases.find)
 
 
 def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:

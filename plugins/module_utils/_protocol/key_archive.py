@@ -30,12 +30,19 @@ class KeyItem(ExistingKeyItem):
     rotation_dir: str | None
 
 
+class KeystoreItem(ExistingKeyItem):
+    """An item of ``keystores``."""
+
+    rotation_dir: str | None
+
+
 class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     """The module's options."""
 
     keys: list[KeyItem]
     key_owner: str
     predecessors: bool
+    keystores: list[KeystoreItem]
     search: list[str]
     authorized_keys: list[str]
     on_refusal: str

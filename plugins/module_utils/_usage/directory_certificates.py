@@ -16,7 +16,7 @@ from __future__ import annotations
 import hashlib
 import os
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -37,11 +37,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.untrusted_
 
 MAX_FILES = 20_000
 _MAX_PROBLEMS = 100
-#: The total time for trying passphrases, since a file's author chooses the cost of an attempt.
+#: The total time for trying well-known passphrases, since a file's author chooses the cost of an attempt.
 _MAX_SECONDS = 20
 _ENCRYPTED_PKCS12_REMEDY = (
-    "List it in keys with its passphrase, re-export it with unencrypted certificates (openssl pkcs12 -export "
-    "-certpbe NONE), or move it to another directory."
+    "List it with its passphrase in keyops_keys (for the module, in keystores), re-export it with unencrypted "
+    "certificates (openssl pkcs12 -export -certpbe NONE), or move it to another directory."
+)
+_NOT_DECRYPTED_REMEDY = (
+    "The passphrase that is given for it does not decrypt it: correct that, or move the file to another directory."
 )
 _DIRECTORY_REMEDY = "Archive as root (become: true), or move the key to a directory of its own."
 #: The message for a search path that is not a directory.
@@ -75,6 +78,7 @@ def search(
     known_pkcs12_digests: frozenset[str] = frozenset(),
     max_files: int = MAX_FILES,
     skipped: frozenset[str] = frozenset(),
+    find_passphrases: Callable[[str], Sequence[str]] | None = None,
 ) -> Findings:
     """Search every regular file in the directories for certificates and CSRs, each directory and file once.
 
@@ -86,6 +90,7 @@ def search(
         known_pkcs12_digests: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
         max_files: The limit for all directories together.
         skipped: The paths, with resolved directories, of files that the caller reads itself.
+        find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path with resolved directories.
 
     Raises:
         OptionError: One of ``directories`` is not a directory, or cannot be searched completely.
@@ -100,7 +105,8 @@ def search(
         """Return whether the search omits this file, because the caller reads it itself."""
         return os.path.join(directory, name) in skipped
 
-    collector = _Collector({os.path.realpath(directory) for directory in key_directories}, known_pkcs12_digests)
+    own = {os.path.realpath(directory) for directory in key_directories}
+    collector = _Collector(own, known_pkcs12_digests, find_passphrases)
     named = {os.path.realpath(directory) for directory in existing}
     limits = directory_walk.Limits(max_files=max_files, max_files_message=f"there are more than {max_files} files")
     walk = directory_walk.Walk(
@@ -130,18 +136,23 @@ class _EncryptedFile:
     path: str
     digest: str
     outline: Any
+    remedy: str
 
 
 class _Collector:
     """Collects the certificates and problems of one search."""
 
-    def __init__(self, own: Iterable[str], opened: frozenset[str]) -> None:
+    def __init__(
+        self, own: Iterable[str], opened: frozenset[str], find_passphrases: Callable[[str], Sequence[str]] | None
+    ) -> None:
         """Start an empty collection of the certificates and problems that a directory search finds.
 
         Args:
             own: The real paths of the directories that contain the private keys.
             opened: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
+            find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path.
         """
+        self._find_passphrases = find_passphrases
         self.key_directories = frozenset(own)
         self._known_digests = opened
         self._certificates: list[CertificateFacts] = []
@@ -204,7 +215,7 @@ class _Collector:
     def _extract_certificates(self, file: directory_walk.File) -> Iterator[bytes | embedded.Damaged]:
         """Yield the DER certificates in a file, and a ``Damaged`` marker for each unreadable part that may be one.
 
-        PKCS#12 data that no well-known passphrase decrypts is remembered, to be reported after the search.
+        PKCS#12 data that no known passphrase decrypts is remembered, to be reported after the search.
         """
         for piece in embedded.find(file.content):
             if not isinstance(piece, embedded.EncryptedPkcs12):
@@ -216,13 +227,18 @@ class _Collector:
             digest = hashlib.sha256(file.content).hexdigest()
             if digest in self._known_digests:
                 continue
-            deadline = time.monotonic() + self._seconds_left
-            certificates = encrypted_pkcs12.decrypt_with_known_passphrases(piece.content, deadline)
-            self._seconds_left = deadline - time.monotonic()
+            given = self._find_passphrases(file.path) if self._find_passphrases else ()
+            # Each file that the user has declared gets its own time, so that their number causes no refusal.
+            certificates = encrypted_pkcs12.decrypt(piece.content, given, time.monotonic() + _MAX_SECONDS)
+            if not certificates:
+                deadline = time.monotonic() + self._seconds_left
+                certificates = encrypted_pkcs12.decrypt(piece.content, encrypted_pkcs12.KNOWN_PASSPHRASES, deadline)
+                self._seconds_left = deadline - time.monotonic()
             yield from certificates
             if not certificates:
                 outline = encrypted_pkcs12.read_outline(piece.content)
-                self._encrypted.append(_EncryptedFile(file.directory, file.path, digest, outline))
+                remedy = _NOT_DECRYPTED_REMEDY if given else _ENCRYPTED_PKCS12_REMEDY
+                self._encrypted.append(_EncryptedFile(file.directory, file.path, digest, outline, remedy))
 
     def report_encrypted_files(self, exported: Iterable[str]) -> None:
         """Report the encrypted PKCS#12 files that may hide an unknown certificate. Call this after all files are read.
@@ -237,7 +253,7 @@ class _Collector:
                 self._der_by_directory.get(file.directory, [])
             ):
                 text = f"{format_path(file.path)}: not looked at, the certificates in this PKCS#12 file are encrypted"
-                self.report([text], file.directory, _ENCRYPTED_PKCS12_REMEDY)
+                self.report([text], file.directory, file.remedy)
 
 
 def _parse_certificates(

@@ -5,7 +5,7 @@
 
 The file hides none in these cases:
 
-1. A well-known passphrase decrypts it. Its certificates are then read like all others.
+1. The task's passphrase for it, or a well-known one, decrypts it. Its certificates are then read like all others.
 2. It has exactly the size that it would have with only the certificates from its directory.
 3. This host exported it, so its certificates have been evaluated (directory_certificates.py).
 
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
 #: The default of Java's trust stores, and the empty passphrase.
-_KNOWN_PASSPHRASES = ("changeit", "")
+KNOWN_PASSPHRASES = ("changeit", "")
 _CERTIFICATE_BAG = der.oid("1.2.840.113549.1.12.10.1.3")
 _X509 = der.oid("1.2.840.113549.1.9.22.1")
 _LOCAL_KEY_ID = "1.2.840.113549.1.9.21"
@@ -33,12 +33,12 @@ _LOCAL_KEY_ID = "1.2.840.113549.1.9.21"
 _MAX_BLOCK_SIZE = 16
 
 
-def decrypt_with_known_passphrases(content: bytes, deadline: float) -> tuple[bytes, ...]:
-    """Return the DER certificates of a PKCS#12 file if "changeit" or the empty passphrase decrypts all of them.
+def decrypt(content: bytes, passphrases: Iterable[str], deadline: float) -> tuple[bytes, ...]:
+    """Return the DER certificates of a PKCS#12 file if one of the passphrases decrypts all of them.
 
     Otherwise the result is empty. Nothing is tried after ``deadline``, a value of time.monotonic().
     """
-    for passphrase in _KNOWN_PASSPHRASES:
+    for passphrase in passphrases:
         # A wrong passphrase may yield data that seems valid at first.
         with contextlib.suppress(FormatError):
             contents = pkcs12.read(content, passphrase, lambda: time.monotonic() < deadline)

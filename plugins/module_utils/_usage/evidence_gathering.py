@@ -13,7 +13,7 @@ eligibility.py evaluates the evidence. Anything that could not be examined is re
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 
@@ -85,6 +85,7 @@ def gather(
     search: Iterable[str] = (),
     ssh_paths: ssh.SshPaths | None = None,
     findings: directory_certificates.Findings | None = None,
+    find_passphrases: Callable[[str], Sequence[str]] | None = None,
 ) -> GatheredEvidence:
     """Collect the certificates, CSRs, SSH files and records of earlier archiving that show how each key is used.
 
@@ -94,6 +95,7 @@ def gather(
         search: Additional directories to search recursively for certificates.
         ssh_paths: The SSH files to read; None for the defaults.
         findings: The certificates from the caller's own search, which also count.
+        find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path.
 
     Raises:
         FileError: A file of ``ssh_paths.extra`` or the state directory cannot be read.
@@ -110,7 +112,11 @@ def gather(
     unread = [directory for directory in directories if directory not in findings.searched_directories]
     exported = _read_exported_digests(state_dir, problems)
     nearby = directory_certificates.search(
-        search, key_directories=unread, exported=exported, known_pkcs12_digests=findings.opened
+        search,
+        key_directories=unread,
+        exported=exported,
+        known_pkcs12_digests=findings.opened,
+        find_passphrases=find_passphrases,
     )
 
     ssh_keys = ssh.collect(ssh_paths, directories)
