@@ -28,7 +28,8 @@ options:
         required: true
       certificate:
         description:
-          - Absolute path of the certificate. If the issuer returns a chain, it follows in the same file.
+          - Absolute path of the certificate. If the issuer returns a chain, it follows in the same file. Otherwise the
+            file's old chain is kept, if it matches the new certificate.
           - A new file has mode V(0644). An existing file keeps its mode, owner and group. A file that contains anything
             other than certificates is never modified.
           - If it is the same as O(keys[].key), the certificate is stored in the key's own PEM file or PKCS#12 keystore.
@@ -46,8 +47,9 @@ options:
         description:
           - The CA's response as text, either certificates or PKCS#7, in PEM or Base64. The key's certificate and its
             chain are extracted from it, and may be in any order.
-          - If omitted, the response is read on the host from the path O(keys[].certificate) with the suffix C(.issued).
-            That file may also be in DER format. It is removed once it has been used or refused.
+          - If omitted, the response is read on the host from the path O(keys[].certificate) with the suffix C(.issued),
+            or from O(keys[].rotation_dir). That file may also be in DER format. It is removed once it has been used or
+            refused.
           - If the certificate is missing, this option, that file or O(keys[].issuer) is required, except in check mode.
         type: str
       issued_by:
@@ -69,7 +71,7 @@ options:
       renew_days:
         description:
           - Renew the certificate with the same key this many days before it expires, but not before the last third of
-            its validity period.
+            its validity period, or the last half of one that is shorter than ten days.
           - With V(0), the certificate is kept until it expires. For key files, it is better to replace the key together
             with the certificate, as the role P(keyops.lifecycle.rotate#role) does.
         type: int
@@ -77,6 +79,14 @@ options:
       replaces:
         description: For an ACME issuer, the identifier of the certificate that the new one replaces (RFC 9773).
         type: str
+      rotation_dir:
+        description:
+          - Absolute path of a directory for the file with the suffix C(.issued), for a service that loads every file in
+            the directory of its certificate.
+          - The file's name is prefixed with the name of the certificate's directory, for example
+            C(certs_site.pem.issued), unless the certificate is in this directory itself.
+        type: path
+        version_added: 1.1.0
       usage:
         description: The key's usage. The default is the usage in the CSR.
         type: str

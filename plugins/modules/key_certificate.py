@@ -22,6 +22,11 @@ description:
   - A refused certificate is not installed, but is saved in C(refused/) in the state directory. The other certificates
     are still installed. Until the CSR or O(keys[].issuer_id) changes, or another certificate is given, the task then
     fails for that key, also in check mode, instead of reporting a missing certificate.
+  - Before a certificate is ordered, also in check mode, the module checks that its file can be written and that the
+    issuer is usable. A problem of one item does not stop the others. The task then fails and names each.
+  - A certificate that a service rejected, or whose file could not be written, is kept in C(uninstalled/) in the state
+    directory. It is installed instead of ordering another, unless it is due or revoked, or the CSR or
+    O(keys[].issuer_id) has changed. Remove its file there to discard it.
   - In check mode it reports which certificates are missing, with the CSRs to sign.
   - M(keyops.lifecycle.csr) ensures that a CSR matches its key.
   - The role P(keyops.lifecycle.certify#role) obtains missing certificates from the issuer and installs them with this
@@ -77,7 +82,7 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: One item per item of O(keys), in the same order.
-  returned: success
+  returned: on success, and if the failure belongs to individual items
   type: list
   elements: dict
   contains:
@@ -101,6 +106,11 @@ results:
       description: Why a new certificate was needed. V(null) if the existing certificate is kept.
       type: str
       returned: always
+    error:
+      description: The C(class) and C(message) of the error that this item failed with, or V(null).
+      type: dict
+      returned: always
+      version_added: 1.1.0
     replaced:
       description: Path of the copy of the certificate that was replaced, or V(null).
       type: str
@@ -153,6 +163,7 @@ waiting:
     - The items of RV(results) whose O(keys[].issuer) requires additional tasks.
     - Each item also has C(batch). It has the same value on all hosts whose CSRs can be signed in one call to the CA,
       and is otherwise empty.
+    - Each item also has C(issued_path), the path on the host to which your own tasks write the CA's response.
   returned: when there are any
   type: list
   elements: dict

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
+"""Read and build the certificate files that are put into service: from an issuer, at ``*.next``, or for a token.
 
 Any encoding that certificate_reading.py supports is accepted. Only certificates and CSRs leave the host, as PEM; the
 controller validates them (plugin_utils/_certificates/issued.py).
@@ -10,16 +10,33 @@ controller validates them (plugin_utils/_certificates/issued.py).
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    choose_next_protection,
+    path_in_errors,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+
+#: The default and widest mode of a certificate file.
+_MODE = 0o644
+
+
+class Target(TypedDict):
+    """The members of an item that determine how its certificate is stored."""
+
+    key: str | None
+    passphrase: str | None
+    certificate: str
 
 
 @dataclass(frozen=True)
@@ -84,3 +101,20 @@ def read_key_certificates(path: str | None, key_id: str, passphrase: str | None)
     if file is None:
         return []
     return [certificate for certificate in file.certificates if certificate.key_id == key_id]
+
+
+def build_new_file(item: Target, existing: safe_files.ExistingFile | None, ders: Sequence[bytes]) -> safe_files.NewFile:
+    """Return a file with this chain in the existing file's format: PEM, DER, or together with the private key."""
+    path = item["certificate"]
+    if key_bundles.is_requested(item):
+        with path_in_errors(path):
+            facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
+            if existing is None or facts is None or facts.key_id != key_id_of_certificate(ders[0]):
+                raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
+            content = key_bundles.replace_contents(existing.content, existing.content, ders, item["passphrase"])
+        protection = safe_files.choose_replacement_protection(existing, None, None, None)
+    else:
+        is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
+        content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
+        protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
+    return safe_files.NewFile(path, content, **protection, inherit_attributes=True)

@@ -15,7 +15,7 @@ from dataclasses import asdict, dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 _FORMAT = "keyops-installed/1"
 _FIELDS = {"asked": str, "issuer_id": str, "replaced": str}
@@ -69,7 +69,20 @@ def build_backup_files(state_dir: str, file: CertificateFile | None) -> list[saf
     if file is None or not file.certificates:
         return []
     path = _build_state_path(state_dir, file.certificates[0].der, "pem")
-    return [safe_files.NewFile(path, file.text.encode())]
+    content = file.text.encode()
+    # A service's copy of the leaf alone has the same backup path, and must not cut off the chain that a restore needs.
+    earlier = safe_files.read_existing(path)
+    if earlier and earlier.content.startswith(content):
+        content = earlier.content
+    return [safe_files.NewFile(path, content)]
+
+
+def check_writable(state_dir: str) -> None:
+    """Raise FileError unless ``store`` could write to the state directory, or create it. Nothing is changed."""
+    directory = os.path.join(os.path.abspath(state_dir), "certificates")
+    while not os.path.lexists(directory):
+        directory = os.path.dirname(directory)
+    safe_directories.check_writable(directory)
 
 
 def store(files: list[safe_files.NewFile]) -> None:

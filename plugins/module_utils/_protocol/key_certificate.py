@@ -7,7 +7,11 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    PolicyOptions,
+    StateDirOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import SignerRequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
@@ -32,6 +36,7 @@ class KeyItem(SignerRequestOptions):
     renew: bool
     renew_days: int
     replaces: str | None
+    rotation_dir: str | None
 
 
 class Options(StateDirOptions, PolicyOptions):
@@ -54,6 +59,20 @@ class RefusalNote(TypedDict):
     reply: str
 
 
+class UninstalledCertificate(TypedDict):
+    """A certificate that was issued for a path and is not in use. Without one, all members but ``path`` are empty."""
+
+    #: The path of the file in the state directory that has it.
+    path: str
+    #: The certificate and its chain as PEM.
+    content: str
+    #: The digest of what its CSR requested.
+    asked: str
+    issuer_id: str
+    #: The digest of the certificate that was restored in its place; empty if its installation failed.
+    restored: str
+
+
 class InspectionRow(TypedDict):
     """The existing files of one item. A string is empty if there is no such file or fact."""
 
@@ -69,9 +88,18 @@ class InspectionRow(TypedDict):
     asked: str
     issuer_id: str
     refused: RefusalNote
+    uninstalled: UninstalledCertificate
     key_id: str
     #: Whether another tool generated the key and installed its certificate.
     foreign_key: bool
+    #: Why the files cannot be inspected. The other members are then empty.
+    error: ErrorRow | None
+    #: Why a new certificate could not be installed.
+    target_error: ErrorRow | None
+    #: Why the user's tasks could not write the file with the suffix ``ISSUED_SUFFIX``.
+    issued_error: ErrorRow | None
+    #: Whether the directory of that file has yet to be created.
+    lacks_issued_directory: bool
 
 
 class NewCertificate(TypedDict):
@@ -99,8 +127,10 @@ class WriteRequest(TypedDict):
     """The changes to the host's files."""
 
     write: list[NewCertificate]
-    #: The paths of the files with the suffix ``ISSUED_SUFFIX`` that have been processed.
+    #: The certificate paths whose files with the suffix ``ISSUED_SUFFIX`` have been processed.
     remove: list[str]
+    #: The certificate paths for which the user's tasks will write such a file, to a directory that is missing.
+    prepare: list[str]
     refused: list[RefusedCertificate]
 
 
@@ -109,11 +139,13 @@ WriteReply = dict[str, RefusalNote]
 
 
 class WriteRow(TypedDict):
-    """One installed certificate."""
+    """The outcome of one installation."""
 
     path: str
     #: The path of the copy of its predecessor, or empty.
     replaced: str
+    #: Why the certificate is not installed.
+    error: ErrorRow | None
 
 
 class ChallengeRequest(TypedDict):
@@ -148,12 +180,14 @@ class Row(CertificateSummary):
     key_id: str | None
     usage: str | None
     request: str | None
+    error: ErrorRow | None
 
 
 class WaitingRow(Row):
     """An item of the return value ``waiting``."""
 
     batch: str
+    issued_path: str
 
 
 INSPECT: Step[None, None, InspectionRow] = Step("look")

@@ -3,10 +3,13 @@
 
 """Read and write the CSR and certificate files for key_certificate. The controller validates them.
 
+An error in the files of one item is reported in its row, and does not stop the other items.
+
 Step ``look``: only certificates and CSRs leave the host, whatever the paths point to.
 
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
-backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py).
+backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
+those that cannot be written (uninstalled_certificates.py).
 
 Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
@@ -16,33 +19,46 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
     installed_certificates,
     refused_certificates,
+    uninstalled_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    KeyopsError,
+    KeyUnreadable,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
     path_in_errors,
     read_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: The default and widest mode of a certificate file.
-_MODE = 0o644
+
+@dataclass(frozen=True)
+class _Installation:
+    """The files that install one certificate, and the file that it replaces."""
+
+    new_file: safe_files.NewFile = field(repr=False)
+    old_file: safe_files.ExistingFile | None
+    state_files: list[safe_files.NewFile]
+    backup_path: str
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -58,19 +74,33 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return FlowResult(False, [_inspect_item(item, state_dir) for item in items])
 
     request = task.read_relay(protocol.WRITE)
-    for refused in request["refused"]:
-        refused_certificates.store(state_dir, refused)
-    items_by_path = {item["certificate"]: item for item in items}
-    rows = _install_certificates(request["write"], items_by_path, state_dir)
-    for path in request["remove"]:
-        safe_files.remove(path)
-    for row in rows:
-        refused_certificates.remove_note(state_dir, row["path"])
-
     notes: protocol.WriteReply = {}
     for refused in request["refused"]:
+        refused_certificates.store(state_dir, refused)
+        uninstalled_certificates.remove(state_dir, refused["path"])
         notes[refused["path"]] = refused_certificates.read_note(state_dir, refused["path"])
-    return FlowResult(True, rows, relay=notes)
+
+    items_by_path = {item["certificate"]: item for item in items}
+    rows = _install_certificates(request["write"], items_by_path, state_dir)
+    for new, row in zip(request["write"], rows):
+        if row["error"]:
+            _keep_uninstalled(new, items_by_path[new["path"]], row["error"], state_dir)
+        else:
+            refused_certificates.remove_note(state_dir, row["path"])
+            uninstalled_certificates.remove(state_dir, row["path"])
+
+    failed_paths = {row["path"] for row in rows if row["error"]}
+    warnings = []
+    for path in request["remove"]:
+        if path not in failed_paths:
+            warnings.extend(_remove_issued_files(items_by_path[path]))
+    for path in request["prepare"]:
+        safe_directories.create_if_missing(os.path.dirname(issued_files.build_path(items_by_path[path])))
+    return FlowResult(True, rows, relay=notes, warnings=warnings)
+
+
+def _describe_error(error: KeyopsError) -> ErrorRow:
+    return {"class": type(error).__name__, "message": str(error)}
 
 
 def _update_challenges(task: HostTask[protocol.Options]) -> None:
@@ -89,6 +119,8 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every CSR and certificate has an absolute path of its own."""
     taken: set[str] = set()
     for item in items:
+        if item["rotation_dir"] and not os.path.isabs(item["rotation_dir"]):
+            raise OptionError(f"rotation_dir: {item['rotation_dir']!r} is not an absolute path")
         for option, path in (("path", item["path"]), ("certificate", item["certificate"])):
             if not os.path.isabs(path):
                 raise OptionError(f"{option}: {path!r} is not an absolute path")
@@ -99,14 +131,40 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
+    """Return the report on one item's files, or on why they cannot be inspected."""
+    try:
+        return _read_item(item, state_dir)
+    except KeyopsError as error:
+        return {
+            "request": "",
+            "certificate": "",
+            "issued": "",
+            "digest": "",
+            "newer": False,
+            "asked": "",
+            "issuer_id": "",
+            "refused": {"path": "", "order": "", "serial": "", "problem": "", "reply": ""},
+            "uninstalled": {"path": "", "content": "", "asked": "", "issuer_id": "", "restored": ""},
+            "key_id": "",
+            "foreign_key": False,
+            "error": _describe_error(error),
+            "target_error": None,
+            "issued_error": None,
+            "lacks_issued_directory": False,
+        }
+
+
+def _read_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
     """Return one key's CSR and certificates, and the host's notes on installed and rejected certificates."""
     csr_file = _read_file_of_kind(item["path"], certificate_parts.CSR)
     certificate_file = _read_certificate(item)
     csr_text = csr_file.text if csr_file else ""
     certificate_text = certificate_file.text if certificate_file else ""
     issued = ""
-    if not item["issued"]:
-        issued = _read_issued_file(item["certificate"] + protocol.ISSUED_SUFFIX)
+    for path in issued_files.list_paths(item):
+        if not (item["issued"] or issued):
+            issued = _read_issued_file(path)
+    issued_path = issued_files.build_path(item)
 
     has_both = bool(csr_text and certificate_text)
     note = installed_certificates.read_note(state_dir, certificate_file)
@@ -122,9 +180,38 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
         "refused": refused_certificates.read_note(state_dir, item["certificate"]),
+        "uninstalled": uninstalled_certificates.read(state_dir, item["certificate"]),
         "key_id": facts.key_id if facts else "",
         "foreign_key": note is None and facts is not None and facts.bound_usage is None,
+        "error": None,
+        "target_error": _find_target_error(item, state_dir),
+        "issued_error": _find_issued_error(issued_path) if item["rotation_dir"] else None,
+        "lacks_issued_directory": not os.path.lexists(os.path.dirname(issued_path)),
     }
+
+
+def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | None:
+    """Return why a new certificate could not be installed for this item, or None if it could."""
+    path = item["certificate"]
+    try:
+        safe_files.check_target(path)
+        existing = safe_files.read_existing(path)  # refuses a symbolic link, as the installation does
+        if existing and key_bundles.is_requested(item) and not key_bundles.is_keystore(existing.content):
+            with path_in_errors(path):
+                key_bundles.replace_contents(existing.content, existing.content, [], item["passphrase"])
+        installed_certificates.check_writable(state_dir)
+    except KeyopsError as error:
+        return _describe_error(error)
+    return None
+
+
+def _find_issued_error(path: str) -> ErrorRow | None:
+    """Return why the user's tasks could not write a CA's reply to this path, or None if they could."""
+    try:
+        safe_files.check_target(path)
+    except FileError as error:
+        return _describe_error(error)
+    return None
 
 
 def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
@@ -206,49 +293,102 @@ def _install_certificates(
     new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
     """Install new certificates, after backing up the old ones and recording each one's CSR and issuer."""
-    new_files = []
-    old_files = []
-    state_files = []
+    installations = {}
+    errors = {}
+    for new in new_certificates:
+        try:
+            installations[new["path"]] = _plan_installation(new, items[new["path"]], state_dir)
+        except KeyopsError as error:
+            errors[new["path"]] = _describe_error(error)
+
+    try:
+        _write_files(list(installations.values()))
+    except FileError:  # one batch is faster, but does not reveal whose file it is
+        errors.update(_write_separately(installations))
+
     rows: list[protocol.WriteRow] = []
     for new in new_certificates:
         path = new["path"]
-        item = items[path]
-        existing = safe_files.read_existing(path)
-        digest = hashlib.sha256(existing.content).hexdigest() if existing else ""
-        if digest != new["digest"]:
-            raise FileError(f"{path}: another process changed it meanwhile; run again")
-
-        certificates = certificate_reading.parse(new["content"].encode(), path)
-        backups = installed_certificates.build_backup_files(state_dir, _read_certificate(item))
-        backup_path = backups[0].path if backups else ""
-        note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
-        state_files.extend(backups)
-        state_files.append(installed_certificates.build_note_file(state_dir, certificates[0].der, note))
-
-        new_files.append(_build_certificate_file(item, existing, certificates))
-        old_files.append(existing)
-        rows.append({"path": path, "replaced": backup_path})
-
-    installed_certificates.store(state_files)
-    safe_files.replace_all(new_files, old_files)
+        backup_path = "" if path in errors else installations[path].backup_path
+        rows.append({"path": path, "replaced": backup_path, "error": errors.get(path)})
     return rows
 
 
-def _build_certificate_file(
-    item: protocol.KeyItem, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
-) -> safe_files.NewFile:
-    """Return the new certificate file in the existing file's format: PEM, DER, or together with the private key."""
-    path = item["certificate"]
-    ders = [certificate.der for certificate in certificates]
-    if key_bundles.is_requested(item):
-        with path_in_errors(path):
-            facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
-            if existing is None or facts is None or facts.key_id != certificates[0].key_id:
-                raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
-            content = key_bundles.replace_contents(existing.content, existing.content, ders, item["passphrase"])
-        protection = safe_files.choose_replacement_protection(existing, None, None, None)
-    else:
-        is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
-        content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
-        protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
-    return safe_files.NewFile(path, content, **protection, inherit_attributes=True)
+def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, state_dir: str) -> _Installation:
+    """Return the files that install a certificate. Raise FileError if its file has changed since the inspection."""
+    path = new["path"]
+    existing = safe_files.read_existing(path)
+    digest = hashlib.sha256(existing.content).hexdigest() if existing else ""
+    if digest != new["digest"]:
+        raise FileError(f"{path}: another process changed it meanwhile; run again")
+
+    old = _read_certificate(item)
+    new_ders = [certificate.der for certificate in certificate_reading.parse(new["content"].encode(), path)]
+    new_file = certificate_files.build_new_file(item, existing, _complete_chain(new_ders, old))
+
+    backups = installed_certificates.build_backup_files(state_dir, old)
+    backup_path = backups[0].path if backups else ""
+    note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
+    note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
+    return _Installation(new_file, existing, [*backups, note_file], backup_path)
+
+
+def _complete_chain(new_ders: list[bytes], old: CertificateFile | None) -> Sequence[bytes]:
+    """Return the new certificates, with the old file's chain if the CA sent only the leaf and that chain matches it."""
+    if len(new_ders) > 1 or old is None or len(old.certificates) < 2:
+        return new_ders
+    # Not at the top: most CAs send their chain.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
+
+    return kept_chains.complete_chain(new_ders, [certificate.der for certificate in old.certificates])
+
+
+def _write_files(installations: Sequence[_Installation]) -> None:
+    """Write the backups and installation notes, and then the certificates."""
+    state_files = []
+    for installation in installations:
+        state_files.extend(installation.state_files)
+    installed_certificates.store(state_files)
+
+    new_files = [installation.new_file for installation in installations]
+    old_files = [installation.old_file for installation in installations]
+    safe_files.replace_all(new_files, old_files)
+
+
+def _write_separately(installations: Mapping[str, _Installation]) -> dict[str, ErrorRow]:
+    """Finish the installations of a failed batch one by one, and return the errors by certificate path."""
+    errors = {}
+    for path, installation in installations.items():
+        try:
+            existing = safe_files.read_existing(path)
+            if existing is None or existing.content != installation.new_file.content:
+                _write_files([installation])
+        except FileError as error:
+            errors[path] = _describe_error(error)
+    return errors
+
+
+def _keep_uninstalled(new: protocol.NewCertificate, item: protocol.KeyItem, failure: ErrorRow, state_dir: str) -> None:
+    """Save a certificate whose installation failed for the next run; if that fails too, say so in ``failure``."""
+    certificate = protocol.UninstalledCertificate(
+        path=uninstalled_certificates.build_path(state_dir, new["path"]),
+        content=new["content"],
+        asked=new["asked"],
+        issuer_id=item["issuer_id"] or "",
+        restored="",
+    )
+    try:
+        uninstalled_certificates.store(certificate)
+    except FileError as error:
+        failure["message"] += f". The issued certificate could not be saved for the next run: {error}"
+
+
+def _remove_issued_files(item: protocol.KeyItem) -> list[str]:
+    """Remove the CA's reply that the user's tasks have written for an item, and return a warning if that fails."""
+    try:
+        for path in issued_files.list_paths(item):
+            if os.path.lexists(path):
+                safe_files.remove(path)
+    except FileError as error:
+        return [f"the CA's reply was processed, but its file is still there; remove it: {error}"]
+    return []

@@ -144,7 +144,11 @@ class DeclaredKey(TypedDict, total=False):
     chain: Annotated[str, Option("A file to maintain with the intermediate CA certificates.", ["key_services"])]
     fullchain: Annotated[str, Option("A file to maintain with the certificate and its chain.", ["key_services"])]
     rotation_dir: Annotated[
-        str, Option("A separate directory for the key's successor and predecessors.", ["key_archive", "key_rotation"])
+        str,
+        Option(
+            "A separate directory for the key's successor and predecessors, and for a CA's response.",
+            ["key_archive", "key_certificate", "key_rotation"],
+        ),
     ]
     reuse_key: Annotated[bool, Option("Keep the key when only its certificate is due.", ["key_rotation"])]
     split_shared: Annotated[

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -18,16 +19,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     Refusal,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
-    ISSUED_SUFFIX,
     CertificateSummary,
     InspectionRow,
     KeyItem,
     RefusalNote,
     Row,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     HostCsr,
     evaluate_current_certificate,
@@ -58,7 +59,9 @@ class CertificatePlan:
         refusal_note: The host's note of this refusal, or of an earlier one that still applies.
         warnings: Warnings for the user.
         backup_path: The path of the host's backup of the replaced certificate, if any.
-        reply: The issuer's reply, if it was called in this task.
+        reply: The issuer's reply, if it was called or found unusable in this task, or the certificate that the host
+            has kept from an earlier reply.
+        error: Why the item cannot be processed, or its new certificate is not installed.
     """
 
     item: KeyItem
@@ -73,14 +76,26 @@ class CertificatePlan:
     warnings: tuple[str, ...] = ()
     backup_path: str | None = None
     reply: IssuerReply | None = field(default=None, repr=False)
+    error: ErrorRow | None = None
 
     @property
     def needs_certificate(self) -> bool:
         """Whether a new certificate must be obtained for the key, because it has none that can be kept.
 
-        It is False if the CA has already answered the same CSR with a certificate that failed validation.
+        It is False after an error, and if the CA has answered the same CSR with a certificate that failed validation.
         """
-        return bool(self.problem) and self.refusal is None
+        has_issuer_failed = bool(self.reply and self.reply.error)
+        return bool(self.problem) and not (self.refusal or self.error or has_issuer_failed)
+
+    @property
+    def has_reply(self) -> bool:
+        """Whether there is a CA's reply already: from this task, its option ``issued``, or a file on the host."""
+        return bool(self.reply or self.item["issued"] or self.inspection["issued"])
+
+    @property
+    def needs_issuer(self) -> bool:
+        """Whether the key needs a new certificate, which its configured CA has yet to issue."""
+        return self.needs_certificate and bool(self.issuer) and not self.has_reply
 
     @property
     def issuer(self) -> dict[str, Any]:
@@ -106,10 +121,8 @@ def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presu
         presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs from ``item``.
 
     Raises:
-        OptionError, FileMissing: The CSR differs from the item, or nothing can supply a missing certificate.
+        OptionError, FileMissing: The CSR is missing, or differs from the item.
     """
-    if item["issuer"] is not None:
-        issuers.validate_issuer(item["issuer"], str(item["key"]))
     # With an issuer, a file from the user's tasks is left from an earlier run, and may be for another CSR.
     if check_mode or item["issuer"]:
         inspection = {**inspection, "issued": ""}
@@ -123,7 +136,7 @@ def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presu
     if not problem:
         return plan
 
-    if item["issued"] or inspection["issued"]:
+    if plan.has_reply:
         if csr is None:
             raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
         return plan
@@ -132,12 +145,64 @@ def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presu
     if csr and refusal_note["order"] == csr.compute_order_digest(item):
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
-    if not (check_mode or item["issuer"]):
-        raise OptionError(
-            f"issued: {problem}, and no issuer has supplied a new certificate; pass it in this option, or have your "
-            f"tasks write it to {item['certificate']}{ISSUED_SUFFIX}"
-        )
     return plan
+
+
+def find_uninstalled_certificate(plan: CertificatePlan) -> IssuedCertificate | None:
+    """Return the certificate that the host has kept from an earlier order, if it makes a new order unnecessary.
+
+    It must be for the same CSR content and issuer, be currently valid, and not be due itself.
+    """
+    kept = plan.inspection["uninstalled"]
+    if plan.csr is None or plan.has_reply or not plan.needs_certificate:
+        return None
+    if kept["asked"] != plan.csr.digest or kept["issuer_id"] != (plan.item["issuer_id"] or ""):
+        return None
+    try:
+        certificate = issued.read(kept["content"])
+        certificate.require_currently_valid()
+    except CertificateRefused:  # a new order replaces it
+        return None
+
+    ahead = datetime.timedelta(days=plan.item["renew_days"]) or due_dates.DEFAULT_AHEAD
+    current = plan.current_certificate
+    is_installed = current is not None and current.facts.der == certificate.facts.der
+    if is_installed or certificate.is_due(ahead):
+        return None
+    return certificate
+
+
+def use_uninstalled_certificate(plan: CertificatePlan, certificate: IssuedCertificate) -> CertificatePlan:
+    """Return the plan with the host's kept certificate in place of a CA's reply."""
+    kept = plan.inspection["uninstalled"]
+    warnings = plan.warnings
+    if kept["restored"]:
+        warnings += (
+            f"{plan.item['certificate']}: the certificate that a service rejected is tried again. If it is rejected "
+            f"again, correct the service, or remove {describe.escape_for_display(kept['path'])} to order a new one",
+        )
+    return replace(plan, reply=IssuerReply(certificate.pem), warnings=warnings)
+
+
+def require_certificate_source(plan: CertificatePlan) -> None:
+    """Raise OptionError if a key needs a certificate, and has neither an issuer nor a CA's reply."""
+    if plan.needs_certificate and not (plan.issuer or plan.has_reply):
+        raise OptionError(
+            f"issued: {plan.problem}, and no issuer has supplied a new certificate; pass it in this option, or have "
+            f"your tasks write it to {issued_files.build_path(plan.item)}"
+        )
+
+
+def find_target_error(plan: CertificatePlan, check_mode: bool) -> ErrorRow | None:
+    """Return why the host could not store the certificate that a key needs, or None.
+
+    A certificate that is issued already is sent to the host anyway, which keeps it if the installation fails.
+    """
+    if not plan.needs_certificate or (plan.has_reply and not check_mode):
+        return None
+    if plan.needs_issuer and "tasks" in plan.issuer:
+        return plan.inspection["target_error"] or plan.inspection["issued_error"]
+    return plan.inspection["target_error"]
 
 
 def validate_new_certificate(plan: CertificatePlan, policy: object) -> CertificatePlan:
@@ -163,7 +228,7 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
     return replace(plan, new_certificate=certificate, warnings=plan.warnings + tuple(warnings))
 
 
-def build_row(plan: CertificatePlan, check_mode: bool) -> Row:
+def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None) -> Row:
     """Return one key's entry in the result of key_certificate, which describes its new or current certificate.
 
     The entry includes the CSR, unless that contains a challenge password.
@@ -180,6 +245,7 @@ def build_row(plan: CertificatePlan, check_mode: bool) -> Row:
         "key_id": None,
         "usage": plan.item["usage"],
         "request": None,
+        "error": error,
         **summary,
     }
     if plan.csr:

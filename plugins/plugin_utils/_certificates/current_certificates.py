@@ -172,7 +172,7 @@ def evaluate_current_certificate(
 
     if item["renew"]:
         return current, "renewal was requested"
-    if current.expires_within(datetime.timedelta(days=item["renew_days"])):
+    if current.is_due(datetime.timedelta(days=item["renew_days"])):
         return current, f"the current certificate expires at {current.description['not_after']}"
     return current, ""
 

@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descrip
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content, list_alt_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 
 try:
     from cryptography import x509
@@ -88,13 +89,10 @@ class IssuedCertificate:
         if not begin or not end or not times.parse(begin) - _CLOCK_SKEW <= times.now() < times.parse(end):
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
-    def expires_within(self, period: datetime.timedelta) -> bool:
-        """Return whether the certificate expires within the period and is in the last third of its lifetime.
-
-        Without the second condition, a short-lived certificate would be replaced on every run.
-        """
+    def is_due(self, ahead: datetime.timedelta) -> bool:
+        """Return whether the certificate is due for renewal, which is at most ``ahead`` before it expires."""
         begin, end = self.validity
-        return end - times.now() < min(period, (end - begin) / 3)
+        return times.now() >= due_dates.compute_due_time(begin, end, ahead)
 
 
 @dataclass(frozen=True)

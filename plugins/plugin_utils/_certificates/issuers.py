@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
@@ -167,20 +167,6 @@ def needs_separate_tasks(issuer: Mapping[str, Any]) -> bool:
     return kind == "tasks" or "dns_tasks" in settings
 
 
-def list_warnings(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
-    """Return a warning if the settings of a CA name an unknown host or an unreadable CA certificate; otherwise [].
-
-    ``hosts`` are the inventory's host names. Only a CA that signs with the user's own key file or token is checked, and
-    its certificate only if that is on the controller.
-    """
-    settings = issuer.get("authority", {})
-    if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
-        return [f"issuer.authority.host: {settings['host']} is not a host of the inventory; check its name"]
-    if settings and not identify(issuer):
-        return [f"issuer.authority.certificate: {settings['certificate']} cannot be read on the controller"]
-    return []
-
-
 def compute_batch_id(issuer: Mapping[str, Any], scope: str) -> str:
     """Return a digest of a CA's settings, which is equal for all CSRs that one call of that CA can sign together.
 
@@ -265,6 +251,8 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
     item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
     if key.get("usage"):
         item["usage"] = key["usage"]
+    if key.get("rotation_dir"):
+        item["rotation_dir"] = key["rotation_dir"]
     if is_token(str(key.get("key"))):
         item["renew_days"] = _RENEW_DAYS
 

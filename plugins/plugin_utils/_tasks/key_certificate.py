@@ -1,31 +1,42 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
-
 """The controller side of key_certificate: have certificates issued, validate them, and install them on the host.
 
 1. The host sends its CSRs and certificates. A CSR that differs from the task's options goes to no issuer: otherwise
    the host would choose the names in its certificate.
 2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. There is
    a warning if a certificate from another tool differs from the CSR, or if the issuer has changed.
-3. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
-4. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
-   files stay, the other keys get their certificates, and an event is logged if there is a vault.
-5. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
+3. Nothing is ordered that the host has kept from an earlier order, or could not store, or from an unusable issuer.
+4. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
+5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
+   files stay, and an event is logged if there is a vault.
+6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
+
+A failure of one item never stops the others. The task fails at the end, and names each.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyExists, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+    refused_certificates,
+    uninstalled_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    BannedRefused,
+    FormatError,
+    KeyExists,
+    KeyopsError,
+    OptionError,
+    VaultError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -33,11 +44,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import certificate_plans, issuers, issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    certificate_failures,
+    certificate_plans,
+    issuer_checks,
+    issuers,
+    issuing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
+#: The members that are an ErrorRow or None.
+_INSPECTION_ERRORS = ("error", "target_error", "issued_error")
 _INSPECTION_FIELDS = {
     "request": str,
     "certificate": str,
@@ -49,16 +67,12 @@ _INSPECTION_FIELDS = {
     "key_id": str,
     "foreign_key": bool,
     "refused": dict,
+    "uninstalled": dict,
+    "lacks_issued_directory": bool,
+    **dict.fromkeys(_INSPECTION_ERRORS, object),
 }
 _REFUSAL_NOTE_FIELDS = {"path": str, **refused_certificates.NOTE_FIELDS}
-
-
-@dataclass(frozen=True)
-class _Failure:
-    """One reason why the task fails after the other certificates are installed."""
-
-    message: str
-    error_class: str
+_UNINSTALLED_FIELDS = {"path": str, **uninstalled_certificates.FIELDS}
 
 
 def run(
@@ -70,39 +84,40 @@ def run(
         inspection: The host's report of its CSRs and certificates, if the caller has just received it.
 
     Raises:
-        OptionError: A CSR differs from the task's options, or nothing was issued for a key that needs a certificate.
-        HostFailed: An issuer has failed, or its certificate is refused. All other certificates are installed.
+        OptionError: An issuer's settings are malformed; nothing was changed.
+        HostFailed: Some rows of its result have an ``error``. All other certificates are installed.
     """
     host_states.require_in_service(task.vault, task.host)
     items = task.params["keys"]
+    for item in items:
+        if item["issuer"] is not None:
+            issuers.validate_issuer(item["issuer"], str(item["key"]))
     if inspection is None:
         inspection = task.call(protocol.INSPECT, None)  # 1
     rows = _validate_inspection(inspection, len(items))
 
-    plans = [_plan_item(task, item, row) for item, row in zip(items, rows)]  # 2
-    key_ids = {plan.item["certificate"]: plan.csr.content.key_id for plan in plans if plan.csr}
-    bans.require_not_banned(task.vault, key_ids)
+    plans = [_plan_item(task, item, row) for item, row in zip(items, rows)]  # 2, 3
+    plans = _exclude_banned_keys(task, plans)
+    plans = _exclude_shared_issued_paths(plans)
+    plans = _check_issuers(task, plans)  # 3
 
-    context = issuing.IssuerContext(task.vault, task.playbook_dir, task.call)
-    context.warnings.extend(_collect_issuer_warnings(task, plans))
+    warnings = inspection.warnings
     if not task.check_mode:
-        plans = _call_issuers(plans, context)  # 3
+        context = issuing.IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
+        plans = _call_issuers(plans, context)  # 4
 
-    plans = [certificate_plans.validate_new_certificate(plan, task.policy) for plan in plans]  # 4
-    has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
+    plans = [certificate_plans.validate_new_certificate(plan, task.policy) for plan in plans]  # 5
     if not task.check_mode:
+        has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(task, plans)  # first, because the vault must know all that were issued
-        plans = _write_certificates(task, plans)
+        plans = _write_certificates(task, plans, warnings)
+        if has_new_refusal:
+            _log_refusals(task, plans)
 
-    result = _build_result(task, plans, context.warnings)
-    failures = _list_issuer_failures(plans)
-    refused_plans = [plan for plan in plans if plan.refusal]
-    if refused_plans:
-        refusal = _report_refusals(task, refused_plans, has_new_refusal)
-        failures.append(refusal)
-    if failures:
-        message = ". ".join(failure.message for failure in failures)
-        raise HostFailed({**result, "failed": True, "msg": message, "error_class": failures[0].error_class})
+    result = _build_result(task, plans, warnings)
+    failure = certificate_failures.summarize(plans)
+    if failure:
+        raise HostFailed({**result, "failed": True, "msg": failure["message"], "error_class": failure["class"]})
     return result
 
 
@@ -112,40 +127,67 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
         for row in reply.results:
             canonical.check_fields(row, _INSPECTION_FIELDS, "a row")
             canonical.check_fields(row["refused"], _REFUSAL_NOTE_FIELDS, "a refusal")
+            canonical.check_fields(row["uninstalled"], _UNINSTALLED_FIELDS, "an uninstalled certificate")
+            for error in (row["error"], row["target_error"], row["issued_error"]):
+                _validate_error(error)
         if len(reply.results) != count:
             raise FormatError("the rows do not match the task")
     return list(reply.results)
 
 
+def _validate_error(error: ErrorRow | None) -> None:
+    """Raise FormatError unless a member of the host's reply is None or describes an error."""
+    if error is not None:
+        canonical.check_fields(error, {"class": str, "message": str}, "an error")
+
+
 def _plan_item(
     task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.InspectionRow
 ) -> CertificatePlan:
-    """Decide whether a key needs a new certificate, and name the certificate's path in any error."""
+    """Decide whether a key needs a new certificate, and from where; the plan has an error if it cannot get one."""
+    plan = CertificatePlan(item, inspection, None, None, "", error=inspection["error"])
+    if plan.error:
+        return plan
     try:
         plan = certificate_plans.build_plan(item, inspection, task.check_mode, task.params["presume_requests"])
-        if plan.csr and plan.current_certificate:
-            is_for_other_key = plan.current_certificate.facts.key_id != plan.csr.content.key_id
-            has_installation_note = bool(inspection["asked"])
-            if is_for_other_key and not has_installation_note:
-                warnings = _check_foreign_certificate(task, item, plan.current_certificate)
-                return replace(plan, warnings=tuple(warnings))
+        plan = _reuse_earlier_order(task, plan)
+        if not task.check_mode:
+            certificate_plans.require_certificate_source(plan)
+        warnings = _check_foreign_certificate(task, plan)
+    except VaultError:  # it affects all keys
+        raise
     except KeyopsError as error:
-        raise type(error)(f"{item['certificate']}: {error}") from error
-    return plan
+        return replace(plan, error={"class": type(error).__name__, "message": f"{item['certificate']}: {error}"})
+    target_error = certificate_plans.find_target_error(plan, task.check_mode)
+    return replace(plan, warnings=plan.warnings + tuple(warnings), error=target_error)
 
 
-def _check_foreign_certificate(
-    task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: IssuedCertificate
-) -> list[str]:
-    """Check that a certificate file may be overwritten, although it has a valid certificate for a different key.
+def _reuse_earlier_order(task: ControllerTask[protocol.Options], plan: CertificatePlan) -> CertificatePlan:
+    """Return the plan with the uninstalled certificate that the host has kept, if that is usable and not revoked."""
+    certificate = certificate_plans.find_uninstalled_certificate(plan)
+    if certificate is None:
+        return plan
+    if task.vault is not None and key_notes.find_revoked(task.vault, [canonical.hash_bytes(certificate.facts.der)]):
+        return plan
+    return certificate_plans.use_uninstalled_certificate(plan, certificate)
 
-    Another tool installed that certificate (``other``). The central key archive must show that its key was once at this
-    item's key path or URI; otherwise the path of the key or of the certificate is probably mistyped. Where this cannot
-    be checked, as without an archive, return a warning.
+
+def _check_foreign_certificate(task: ControllerTask[protocol.Options], plan: CertificatePlan) -> list[str]:
+    """Check that a certificate file may be overwritten, if another tool put a different key's valid certificate there.
+
+    The central key archive must show that this other key was once at this item's key path or URI; otherwise the path of
+    the key or of the certificate is probably mistyped. Where this cannot be checked, as without an archive, return a
+    warning.
 
     Raises:
         KeyExists: The archive does not know the other key at this location.
     """
+    item = plan.item
+    other = plan.current_certificate
+    has_installation_note = bool(plan.inspection["asked"])
+    if plan.csr is None or other is None or has_installation_note or other.facts.key_id == plan.csr.content.key_id:
+        return []
+
     description = (
         f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
     )
@@ -158,21 +200,67 @@ def _check_foreign_certificate(
     return []
 
 
-def _needs_issuer(plan: CertificatePlan) -> bool:
-    """Return whether a key needs a new certificate, has a CA configured, and was given no certificate by the task."""
-    return plan.needs_certificate and bool(plan.issuer) and not plan.item["issued"]
-
-
-def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> set[str]:
-    """Return warnings about the settings of the CAs that must issue a certificate, but that this task does not call.
-
-    That applies in check mode, and to CAs that need separate Ansible tasks. Calling a CA reveals its errors anyway.
-    """
-    warnings = set()
+def _exclude_banned_keys(
+    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]
+) -> list[CertificatePlan]:
+    """Return the plans, with an error for each key that is banned as compromised."""
+    banned = bans.find(task.vault, [plan.csr.content.key_id for plan in plans if plan.csr])
+    checked = []
     for plan in plans:
-        if _needs_issuer(plan) and (task.check_mode or issuers.needs_separate_tasks(plan.issuer)):
-            warnings.update(issuers.list_warnings(plan.issuer, task.hosts))
-    return warnings
+        try:
+            if plan.csr and plan.csr.content.key_id in banned:
+                bans.require_not_banned(task.vault, {plan.item["certificate"]: plan.csr.content.key_id})
+            checked.append(plan)
+        except BannedRefused as error:
+            checked.append(replace(plan, error={"class": type(error).__name__, "message": str(error)}))
+    return checked
+
+
+def _waits_for_issued_file(plan: CertificatePlan) -> bool:
+    """Return whether the user's own tasks must obtain this key's certificate, and write it to a file."""
+    return plan.needs_issuer and "tasks" in plan.issuer
+
+
+def _exclude_shared_issued_paths(plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
+    """Return the plans, with an error for the keys whose CA replies would overwrite each other in ``rotation_dir``."""
+    counts = Counter(issued_files.build_path(plan.item) for plan in plans if _waits_for_issued_file(plan))
+    checked = []
+    for plan in plans:
+        path = issued_files.build_path(plan.item)
+        if _waits_for_issued_file(plan) and counts[path] > 1:
+            message = f"{plan.item['certificate']}: rotation_dir: another key uses {path}, too; use another directory"
+            checked.append(replace(plan, error={"class": OptionError.__name__, "message": message}))
+        else:
+            checked.append(plan)
+    return checked
+
+
+def _check_issuers(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
+    """Check each CA that must issue, once per key usage; return the plans, with a failed reply where it cannot."""
+    settings: list[tuple[dict[str, Any], str | None]] = []  # a dictionary cannot be hashed
+    failures: list[issuing.IssuerReply | None] = []
+    checked = []
+    for plan in plans:
+        if not plan.needs_issuer:
+            checked.append(plan)
+            continue
+        usage = plan.csr.usage if plan.csr else plan.item["usage"]
+        if (plan.issuer, usage) not in settings:
+            settings.append((plan.issuer, usage))
+            failures.append(_find_issuer_failure(task, plan.issuer, usage))
+        checked.append(replace(plan, reply=failures[settings.index((plan.issuer, usage))]))
+    return checked
+
+
+def _find_issuer_failure(
+    task: ControllerTask[protocol.Options], issuer: dict[str, Any], usage: str | None
+) -> issuing.IssuerReply | None:
+    """Return a failed reply if it is known in advance that a CA cannot certify keys of this usage."""
+    try:
+        issuer_checks.check_issuer(issuer, usage, task.policy, task.playbook_dir, task.hosts)
+    except KeyopsError as error:
+        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
+    return None
 
 
 def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerContext) -> list[CertificatePlan]:
@@ -180,7 +268,7 @@ def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerConte
 
     ``plans`` has one entry per key. CAs that only separate Ansible tasks can reach are skipped.
     """
-    remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_separate_tasks(plan.issuer)]
+    remaining = [plan for plan in plans if plan.needs_issuer and not issuers.needs_separate_tasks(plan.issuer)]
     replies_by_path: dict[str, issuing.IssuerReply] = {}
     while remaining:
         issuer = remaining[0].issuer
@@ -189,7 +277,7 @@ def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerConte
         for plan, reply in zip(batch, replies):
             replies_by_path[plan.item["certificate"]] = reply
         remaining = [plan for plan in remaining if plan.item["certificate"] not in replies_by_path]
-    return [replace(plan, reply=replies_by_path.get(plan.item["certificate"])) for plan in plans]
+    return [replace(plan, reply=replies_by_path.get(plan.item["certificate"], plan.reply)) for plan in plans]
 
 
 def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> None:
@@ -208,42 +296,51 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
 
 
 def _write_certificates(
-    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]
+    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan], warnings: list[str]
 ) -> list[CertificatePlan]:
     """Have the host install the valid new certificates, and save those that failed validation in separate files.
 
+    The host's warnings are added to ``warnings``.
+
     Returns:
-        ``plans`` (one per key), with the paths at which the host keeps the replaced and the rejected certificates.
+        ``plans`` (one per key), with the paths at which the host keeps the replaced and the rejected certificates, and
+        the errors of failed installations.
     """
     request = _build_write_request(plans)
-    if not (request["write"] or request["remove"] or request["refused"]):
+    if not any(request.values()):
         return list(plans)
 
     reply = task.call(protocol.WRITE, request)
     with explain_malformed_reply("its certificates"):
         for row in reply.results:
-            canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
+            canonical.check_fields(row, {"path": str, "replaced": str, "error": object}, "a row")
+            _validate_error(row["error"])
         expected_notes = {refused["path"]: dict for refused in request["refused"]}
         canonical.check_fields(reply.relay, expected_notes, "the refusals")
         for note in reply.relay.values():
             canonical.check_fields(note, _REFUSAL_NOTE_FIELDS, "a refusal")
+    warnings.extend(reply.warnings)
 
     backups = {row["path"]: row["replaced"] or None for row in reply.results}
+    errors = {row["path"]: row["error"] for row in reply.results if row["error"]}
     updated_plans = []
     for plan in plans:
         path = plan.item["certificate"]
-        updated_plans.append(
-            replace(plan, backup_path=backups.get(path), refusal_note=reply.relay.get(path, plan.refusal_note))
-        )
+        if path in errors:
+            updated = replace(plan, new_certificate=None, error=errors[path])
+        else:
+            refusal_note = reply.relay.get(path, plan.refusal_note)
+            updated = replace(plan, backup_path=backups.get(path), refusal_note=refusal_note)
+        updated_plans.append(updated)
     return updated_plans
 
 
 def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequest:
     """Build the request that tells the host which new certificates to install, and which to keep apart as invalid.
 
-    It also lists the files to remove: those in which the user's own Ansible tasks delivered these certificates.
+    It also covers the files in which the user's own Ansible tasks deliver certificates.
     """
-    request = protocol.WriteRequest(write=[], remove=[], refused=[])
+    request = protocol.WriteRequest(write=[], remove=[], prepare=[], refused=[])
     for plan in plans:
         path = plan.item["certificate"]
         if plan.new_certificate and plan.csr:
@@ -254,7 +351,9 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
 
         # A file from the user's tasks is no longer needed once its certificate is installed or refused.
         if plan.inspection["issued"] and (plan.new_certificate or plan.refusal):
-            request["remove"].append(path + protocol.ISSUED_SUFFIX)
+            request["remove"].append(path)
+        if _waits_for_issued_file(plan) and plan.inspection["lacks_issued_directory"]:
+            request["prepare"].append(path)
 
         if plan.refused_certificate and plan.csr:
             refused = protocol.RefusedCertificate(
@@ -268,76 +367,38 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
     return request
 
 
-def _describe_refusal_note(note: protocol.RefusalNote | None) -> str:
-    """Return message text on where the host keeps a certificate that failed validation, and how to order another.
-
-    ``note`` is the host's record of that certificate. If it is None, the text is empty.
-    """
-    if note is None:
-        return ""
-    serial = describe.escape_for_display(note["serial"])
-    certificate_path = describe.escape_for_display(note["reply"])
-    note_path = describe.escape_for_display(note["path"])
-    return f" (serial number {serial}, kept in {certificate_path}; no other is ordered until you remove {note_path})"
-
-
-def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[_Failure]:
-    """Return one failure for each distinct reason why an issuer returned no certificate."""
-    keys_by_reason: dict[tuple[str, str], list[str]] = {}
+def _log_refusals(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> None:
+    """Log one event for the certificates that a CA issued but that failed validation, if there is a vault."""
+    if task.vault is None:
+        return
+    refusals = []
     for plan in plans:
-        if plan.reply and plan.reply.error:
-            reason = (plan.reply.error, plan.reply.error_class)
-            keys_by_reason.setdefault(reason, []).append(plan.item["key"] or plan.item["path"])
-
-    failures = []
-    for (error, error_class), keys in keys_by_reason.items():
-        failures.append(_Failure(f"No certificate for {', '.join(keys)}: {error}", error_class))
-    return failures
-
-
-def _report_refusals(
-    task: ControllerTask[protocol.Options], refused_plans: Sequence[CertificatePlan], has_new_refusal: bool
-) -> _Failure:
-    """Return one error message and class for all certificates that a CA issued but that failed validation.
-
-    If ``has_new_refusal`` says that one of them was first rejected in this run, an event is also logged.
-    """
-    messages = [
-        f"{plan.item['certificate']}: {plan.refusal}{_describe_refusal_note(plan.refusal_note)}"
-        for plan in refused_plans
-    ]
-    if has_new_refusal and task.vault is not None and not task.check_mode:
-        refusals = []
-        for plan, reason in zip(refused_plans, messages):
+        if plan.refusal:
             key_id = plan.csr.content.key_id if plan.csr else ""
-            refusals.append((key_id, reason))
-        keys = host_claims.list_event_keys(task.vault, task.host, refusals)
-        task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
-
-    message = (
-        f"the issued certificate was rejected, and the existing files are unchanged: {'; '.join(messages)}. Have it "
-        "revoked, and correct the issuer's configuration"
-    )
-    return _Failure(message, type(refused_plans[0].refusal).__name__)
+            refusals.append((key_id, certificate_failures.describe_refusal(plan)))
+    keys = host_claims.list_event_keys(task.vault, task.host, refusals)
+    task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
 
 
 def _build_result(
-    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan], issuer_warnings: Sequence[str]
+    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan], task_warnings: Sequence[str]
 ) -> TaskResult:
     """Return the task's result. Its ``waiting`` lists the CSRs that other Ansible tasks must submit to their CA."""
     batch_scope = "" if task.lockstep else task.host
     rows = []
     waiting: list[protocol.WaitingRow] = []
     diff = []
-    warnings = list(issuer_warnings)
+    warnings = list(task_warnings)
     for plan in plans:
-        row = certificate_plans.build_row(plan, task.check_mode)
+        row = certificate_plans.build_row(plan, task.check_mode, certificate_failures.describe_failure(plan))
         rows.append(row)
-        if _needs_issuer(plan) and plan.reply is None and not task.check_mode:
-            waiting.append({**row, "batch": issuers.compute_batch_id(plan.issuer, batch_scope)})
+        if plan.needs_issuer and not task.check_mode:
+            batch = issuers.compute_batch_id(plan.issuer, batch_scope)
+            waiting.append({**row, "batch": batch, "issued_path": issued_files.build_path(plan.item)})
         if row["changed"]:
             diff.append(certificate_plans.build_diff(plan))
-        warnings.extend(plan.warnings)
+        if not plan.error:
+            warnings.extend(plan.warnings)
 
     result: TaskResult = {"changed": any(row["changed"] for row in rows), "results": rows}
     if waiting:

@@ -247,10 +247,10 @@ def test_who_asks_for_other_names_gets_another_certificate(case: Certified) -> N
 def test_a_certificate_that_ends_soon_is_renewed_where_that_is_asked_for(
     case: Certified, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is valid for seven days: the last third begins after 4 days and 16 hours, however early one asks."""
+    """It is valid for seven days: the second half begins after 3 days and 12 hours, however early one asks."""
     case.run(case.item("tls", issued=case.issue("tls")))
     now = times.now()
-    for days, renewed in ((4, False), (5, True)):
+    for days, renewed in ((3, False), (4, True)):
         monkeypatch.setattr(times, "now", lambda days=days: now + datetime.timedelta(days=days))
         assert case.run(case.item("tls", renew_days=30), check_mode=True)["changed"] is renewed
         assert not case.run(case.item("tls"), check_mode=True)["changed"]

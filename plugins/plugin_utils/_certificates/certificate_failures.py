@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Describe why keys got no certificate from key_certificate: for each key's row, and for the task as a whole."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+
+
+def describe_failure(plan: CertificatePlan) -> ErrorRow | None:
+    """Return the class and message of one key's error, issuer failure or refused certificate; None without any."""
+    if plan.error:
+        return plan.error
+    if plan.reply and plan.reply.error:
+        return {"class": plan.reply.error_class, "message": plan.reply.error}
+    if plan.refusal:
+        return _summarize_refusals([plan])
+    return None
+
+
+def summarize(plans: Sequence[CertificatePlan]) -> ErrorRow | None:
+    """Return one message that names every failed key, with the class of the first failure; None if all succeeded."""
+    failures = _list_issuer_failures(plans)
+    refused_plans = [plan for plan in plans if plan.refusal and not plan.error]
+    if refused_plans:
+        failures.append(_summarize_refusals(refused_plans))
+
+    errors = {plan.item["certificate"]: plan.error for plan in plans if plan.error}
+    has_several = len(errors) + len(failures) > 1
+    item_failures: list[ErrorRow] = []
+    for path, error in errors.items():
+        message = error["message"]
+        if has_several and not message.startswith(path):
+            message = f"{path}: {message}"
+        item_failures.append({"class": error["class"], "message": message})
+
+    failures = item_failures + failures
+    if not failures:
+        return None
+    return {"class": failures[0]["class"], "message": ". ".join(failure["message"] for failure in failures)}
+
+
+def describe_refusal(plan: CertificatePlan) -> str:
+    """Return why a key's issued certificate failed validation, where the host keeps it, and how to order another."""
+    reason = f"{plan.item['certificate']}: {plan.refusal}"
+    note = plan.refusal_note
+    if note is None:
+        return reason
+    serial = describe.escape_for_display(note["serial"])
+    reply_path = describe.escape_for_display(note["reply"])
+    note_path = describe.escape_for_display(note["path"])
+    return f"{reason} (serial number {serial}, kept in {reply_path}; no other is ordered until you remove {note_path})"
+
+
+def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
+    """Return one failure for all certificates that a CA issued but that failed validation."""
+    reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
+    message = (
+        f"the issued certificate was rejected, and the existing files are unchanged: {reasons}. Have it revoked, and "
+        "correct the issuer's configuration"
+    )
+    return {"class": type(refused_plans[0].refusal).__name__, "message": message}
+
+
+def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[ErrorRow]:
+    """Return one failure for each distinct reason why an issuer returned no certificate."""
+    keys_by_reason: dict[tuple[str, str], list[str]] = {}
+    for plan in plans:
+        if plan.reply and plan.reply.error:
+            reason = (plan.reply.error, plan.reply.error_class)
+            keys_by_reason.setdefault(reason, []).append(plan.item["key"] or plan.item["path"])
+
+    failures: list[ErrorRow] = []
+    for (error, error_class), keys in keys_by_reason.items():
+        failures.append({"class": error_class, "message": f"No certificate for {', '.join(keys)}: {error}"})
+    return failures
