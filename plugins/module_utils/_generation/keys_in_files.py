@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
     ExistingKey,
@@ -36,7 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    WIDEST_MODE,
     choose_next_protection,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -116,15 +116,9 @@ class FileStorage:
         return safe_files.needs_attribute_change(existing.required_file, spec.mode, spec.owner, spec.group)
 
     def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Return a warning if other users can access the key file, and the task sets no mode to change that."""
-        mode = existing.required_file.mode
-        excess_permissions = mode & ~WIDEST_MODE & 0o077
-        if spec.mode is not None or not excess_permissions:
-            return []
-        return [
-            f"its mode {mode:04o} gives every user access to the private key, and was not changed; give mode: '0600' "
-            "to restrict it"
-        ]
+        """Return warnings if other users can access the key file and the task sets no mode, or it has hard links."""
+        file = existing.required_file
+        return key_file_warnings.list_warnings(file.mode, file.links, has_mode_option=spec.mode is not None)
 
     def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action on a key file that cannot be applied, or that would lose a key.

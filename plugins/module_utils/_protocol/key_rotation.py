@@ -73,6 +73,8 @@ class CurrentCertificate(TypedDict):
 
     not_before: str | None
     not_after: str | None
+    #: The earliest expiry among its issuers that are in its file.
+    chain_not_after: str | None
     issuer_id: str | None
     #: Its DER in hexadecimal, only for an ACME issuer.
     leaf: str | None
@@ -97,9 +99,16 @@ class InspectionRow(CurrentCertificate):
     old_key_id: str | None
     next: str
     next_key_id: str | None
+    next_algorithm: str | None
+    #: The modification time of the successor's file; None on a token.
+    next_modified: str | None
+    #: The issuer in the installation note of the successor's certificate.
+    next_issuer_id: str | None
     next_archived: str | None
     #: The successor is activated only after its archive is confirmed.
     needs_archive: bool
+    #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
+    obstacle: str | None
     old: list[PredecessorRow]
 
 

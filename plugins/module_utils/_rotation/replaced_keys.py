@@ -33,7 +33,7 @@ def read(state_dir: str, path: str) -> dict[str, str]:
     Raises:
         StateError: The state file is damaged.
     """
-    state_path = _get_state_file_path(state_dir, path)
+    state_path = get_state_file_path(state_dir, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
         return {}
@@ -64,14 +64,27 @@ def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> Non
         if old_id in present or old_id[:16] in present:
             replacement_times[old_id] = since
     replacement_times[key_id] = times.format_time(times.now())
+    _write(state_dir, path, replacement_times)
+
+
+def discard(state_dir: str, path: str, key_id: str) -> None:
+    """Forget that the key ``key_id`` was replaced, because it is in use again."""
+    replacement_times = read(state_dir, path)
+    if key_id in replacement_times:
+        del replacement_times[key_id]
+        _write(state_dir, path, replacement_times)
+
+
+def _write(state_dir: str, path: str, replacement_times: dict[str, str]) -> None:
+    """Store, by key ID, the time at which each earlier key at this path was replaced."""
     entries = [{"key_id": old_id, "since": since} for old_id, since in sorted(replacement_times.items())]
 
-    state_path = _get_state_file_path(state_dir, path)
+    state_path = get_state_file_path(state_dir, path)
     safe_files.create_private_directory(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, "key": path, "replaced": entries})
     safe_files.replace(safe_files.NewFile(state_path, content))
 
 
-def _get_state_file_path(state_dir: str, path: str) -> str:
+def get_state_file_path(state_dir: str, path: str) -> str:
     """Return the path of the JSON file that lists the keys that rotations have replaced at ``path``."""
     return os.path.join(state_dir, "replaced", rotation_files.build_state_file_name(path))

@@ -9,6 +9,7 @@ file is still the one that was validated, and first converts it to PEM if necess
 
 from __future__ import annotations
 
+import os
 import re
 from typing import cast
 
@@ -31,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     NextCertificate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
 _PLAIN_PEM_BLOCK = re.compile(
@@ -96,27 +98,106 @@ def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
     }
 
 
-def convert_successor(item: KeyItem, key_id: str) -> None:
-    """Rewrite the certificate of a rotation's new key as PEM with its chain, or as DER if the current one is DER."""
+def convert_successor(item: KeyItem, key_id: str) -> list[str]:
+    """Rewrite the successor's certificate in the form of the current one; return warnings about what it lacks.
+
+    That form is DER, or PEM with the chain and any DH parameters. If the CA has sent no chain, the current one is kept
+    where it verifies the new certificate.
+    """
     if not item["certificate"]:
-        return
+        return []
     path = get_successor_path(item)
     ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
-        return
+        return []
+    # Not at the top: most runs switch no key.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
+
     chain = ca_reply.select_chain(key_id)
+    current = _read_current(item)
+    old_ders = [certificate.der for certificate in current.certificates] if current else []
+    ders = kept_chains.complete_chain([part.der for part in chain.parts], old_ders)
 
-    if _is_der(certificate_files.read(item["certificate"])):
-        if _is_der(chain):
-            return
-        content = chain.parts[0].der
+    if _is_der(current):
+        content = ders[0]
     else:
-        if _is_plain_pem(chain):
-            return
-        content = chain.text.encode()
+        content = _build_pem(chain, ders[len(chain.parts) :])
+        if not key_bundles.is_requested(item) and b"DH PARAMETERS-" not in content:
+            content += _extract_dh_parameters(current)
 
-    protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
-    safe_files.replace(safe_files.NewFile(path, content, **protection))
+    # A symbolic link is replaced with a copy, because a relative one would break when it is moved.
+    if content != chain.file.content or os.path.islink(path):
+        protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
+        safe_files.replace(safe_files.NewFile(path, content, **protection))
+
+    warnings = _warn_of_dropped_names(item)
+    if len(ders) == 1 and len(old_ders) > 1:
+        warnings.append(
+            f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
+            "not verify it; append its issuers' certificates, unless a root issued it"
+        )
+    return warnings
+
+
+def _build_pem(chain: CertificateFile, kept_ders: list[bytes]) -> bytes:
+    """Return a CA's certificates and then the kept ones as PEM. A file that TLS libraries load is only appended to."""
+    content = chain.file.content if _is_plain_pem(chain) else chain.text.encode()
+    if not content.endswith(b"\n"):
+        content += b"\n"
+    return content + b"".join(pem.write("CERTIFICATE", der) for der in kept_ders)
+
+
+def _extract_dh_parameters(certificate_file: CertificateFile | None) -> bytes:
+    """Return the DH parameters in a certificate file as PEM; Apache httpd reads them from there."""
+    if certificate_file is None:
+        return b""
+    blocks = [block for block in pem.split(certificate_file.file.content) if block.label.endswith("DH PARAMETERS")]
+    return b"".join(pem.write(block.label, block.content) for block in blocks)
+
+
+def copy_attributes_to_successor(item: KeyItem) -> None:
+    """Give the successor's certificate and CSR the mode, owner, group and extended attributes of the current ones."""
+    for option in rotation_files.list_public_file_options(item):
+        next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, option))
+        if not _has_challenge_password(next_path):  # the old file may be world-readable
+            rotation_files.copy_attributes(rotation_files.resolve_public_path(item, option), next_path)
+
+
+def read_successor_leaf(item: KeyItem, key_id: str) -> CertificateFacts | None:
+    """Return the certificate of the successor ``key_id``, or None if it has none."""
+    chain = _read_successor_chain(item, key_id)
+    return chain.certificates[0] if chain else None
+
+
+def read_successor_issuer_id(item: KeyItem, key_id: str | None, state_dir: str) -> str | None:
+    """Return the issuer in the installation note of the certificate of the successor ``key_id``, or None."""
+    if key_id is None:
+        return None
+    note = installed_certificates.read_note(state_dir, _read_successor_chain(item, key_id))
+    return note.issuer_id if note else None
+
+
+def _read_successor_chain(item: KeyItem, key_id: str) -> CertificateFile | None:
+    """Return the certificate of the successor ``key_id`` followed by its issuers, or None if it has none."""
+    ca_reply = certificate_files.read_ca_reply(get_successor_path(item)) if item["certificate"] else None
+    if ca_reply is None:
+        return None
+    chain = ca_reply.select_chain(key_id)
+    if not chain.certificates or chain.certificates[0].key_id != key_id:
+        return None
+    return chain
+
+
+def _find_chain_expiry(current: CertificateFile) -> str | None:
+    """Return the earliest expiry among the issuers of a file's first certificate that the file holds, or None."""
+    if len(current.certificates) == 1:
+        return None
+    expiry_times = []
+    for issuer in current.select_chain(current.certificates[0].key_id).parts[1:]:
+        not_after = describe.describe_certificate(issuer)["not_after"]
+        if not_after:
+            expiry_times.append(not_after)
+    return min(expiry_times, default=None)
 
 
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
@@ -127,7 +208,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     """
     current = _read_current(item)
     if current is None or not current.certificates or current.certificates[0].key_id != key_id:
-        return CurrentCertificate(not_before=None, not_after=None, issuer_id=None, leaf=None)
+        return CurrentCertificate(not_before=None, not_after=None, chain_not_after=None, issuer_id=None, leaf=None)
 
     leaf = current.certificates[0]
     description = describe.describe_certificate(leaf)
@@ -135,6 +216,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     return CurrentCertificate(
         not_before=description["not_before"],
         not_after=description["not_after"],
+        chain_not_after=_find_chain_expiry(current),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex() if item["acme"] else None,
     )
@@ -171,7 +253,7 @@ def bundle_successor(item: KeyItem, old_key_id: str) -> None:
     safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])
 
 
-def warn_of_dropped_names(item: KeyItem) -> list[str]:
+def _warn_of_dropped_names(item: KeyItem) -> list[str]:
     """Return a warning if the successor key's certificate lacks a subject alternative name of the current one."""
     old = _read_current(item)
     if old is None:
@@ -196,7 +278,7 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
     return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]
 
 
-def has_challenge_password(path: str) -> bool:
+def _has_challenge_password(path: str) -> bool:
     """Return whether the file holds a CSR with a challenge password."""
     csr_file = certificate_files.read(path)
     return csr_file is not None and any(part.has_challenge_password for part in csr_file.parts)

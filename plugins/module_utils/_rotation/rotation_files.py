@@ -195,7 +195,7 @@ def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
     Raises:
         StateError: The state file is damaged.
     """
-    state_path = _get_state_file_path(state_dir, path)
+    state_path = get_pending_switch_path(state_dir, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
         return None
@@ -210,7 +210,7 @@ def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
 
 def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
     """Record durably that a rotation has started to activate its new key."""
-    state_path = _get_state_file_path(state_dir, pending.key)
+    state_path = get_pending_switch_path(state_dir, pending.key)
     safe_files.create_private_directory(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
     safe_files.replace(safe_files.NewFile(state_path, content))
@@ -218,7 +218,7 @@ def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
 
 def remove_pending_switch(state_dir: str, path: str) -> None:
     """Remove the state file which records that a rotation is activating a new key at this path."""
-    safe_files.remove(_get_state_file_path(state_dir, path))
+    safe_files.remove(get_pending_switch_path(state_dir, path))
 
 
 @contextmanager
@@ -240,10 +240,23 @@ def _open_directories(path: str, new_path: str) -> Iterator[tuple[int, int]]:
             raise safe_directories.explain_error(error, path) from error
 
 
-def create_hard_link(path: str, new_path: str) -> None:
-    """Create a durable hard link to a file. An existing file at ``new_path`` must be the same file, or a copy.
+def check_reserved_name(path: str, new_path: str) -> None:
+    """Raise FileError if ``new_path`` exists, and is neither a hard link to the file at ``path`` nor a copy of it.
 
     There is a copy if a restore from backup has brought back a file that an earlier rotation had replaced.
+    """
+    if not os.path.lexists(new_path) or is_same_file(path, new_path):
+        return
+    are_regular = stat.S_ISREG(os.lstat(path).st_mode) and stat.S_ISREG(os.lstat(new_path).st_mode)
+    if not are_regular or safe_files.read_file(path) != safe_files.read_file(new_path):
+        raise FileError(
+            f"{new_path}: another file has this name, which is reserved for {path}; move it away, and keep it: it may "
+            "be the only copy of a key"
+        )
+
+
+def create_hard_link(path: str, new_path: str) -> None:
+    """Create a durable hard link to a file. An existing file at ``new_path`` must be the same file, or a copy.
 
     Raises:
         FileError: A different file is at ``new_path``.
@@ -253,37 +266,76 @@ def create_hard_link(path: str, new_path: str) -> None:
     with _open_directories(path, new_path) as (source, target):
         try:
             os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
-        except FileExistsError as error:
-            status = _lstat_in_directory(name, source)
-            other_status = _lstat_in_directory(new_name, target)
-            if os.path.samestat(status, other_status):
+        except FileExistsError:
+            if os.path.samestat(_lstat_in_directory(name, source), _lstat_in_directory(new_name, target)):
                 return
-            are_regular = stat.S_ISREG(status.st_mode) and stat.S_ISREG(other_status.st_mode)
-            if not are_regular or safe_files.read_file(path) != safe_files.read_file(new_path):
-                raise FileError(
-                    f"{new_path}: another file has this name, which is reserved for {path}; move it away, and keep it: "
-                    "it may be the only copy of a key"
-                ) from error
+            check_reserved_name(path, new_path)
             os.unlink(new_name, dir_fd=target)
             os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
+
+
+def is_same_file(path: str, other_path: str) -> bool:
+    """Return whether both paths exist and are hard links to one file."""
+    if not os.path.lexists(path) or not os.path.lexists(other_path):
+        return False
+    return os.path.samestat(os.lstat(path), os.lstat(other_path))
+
+
+def resolve_public_path(item: RotationPaths, option: FileOption) -> str:
+    """Return the path of the certificate or CSR in use. For a symbolic link that is its target, so the link is kept.
+
+    Raises:
+        FileError: The link is dangling, or another user could redirect it to a file that is then overwritten.
+    """
+    path = get_path(item, option)
+    if not os.path.islink(path):
+        return path
+
+    file, path_owners = safe_directories.open_through_links(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    os.close(file)
+    target = os.path.realpath(path)
+    if path_owners.keys() - {0, os.geteuid()}:
+        raise FileError(
+            f"{path}: another user could redirect this symbolic link, so it is not written through; give the path of "
+            f"the file itself as {option}"
+        )
+    return target
 
 
 def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
     """Link the current certificate and CSR to the paths at which they are kept after the rotation."""
     for option in list_public_file_options(item):
-        path = get_path(item, option)
+        path = resolve_public_path(item, option)
         if os.path.lexists(path):
             create_hard_link(path, build_predecessor_name(build_base_path(item, option), old_key_id))
 
 
-def activate_public_files(item: RotationPaths) -> None:
+def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
     """Move the successor key's certificate and CSR to their final paths, unless that is done already."""
     for option in list_public_file_options(item):
-        next_path = build_successor_name(build_base_path(item, option))
-        if os.path.lexists(next_path):
-            move(next_path, get_path(item, option))
+        base_path = build_base_path(item, option)
+        next_path = build_successor_name(base_path)
+        if not os.path.lexists(next_path):
+            continue
+
+        path = resolve_public_path(item, option)
+        old_path = build_predecessor_name(base_path, old_key_id)
+        if os.path.lexists(path) and not os.path.lexists(old_path) and not is_same_file(path, next_path):
+            create_hard_link(path, old_path)  # an interrupted restore has moved the old file back
+        move(next_path, path)
+
     if key_bundles.is_requested(item):
         safe_files.remove(build_successor_name(build_base_path(item, "certificate")))
+
+
+def complete_switch(item: RotationPaths, pending: PendingSwitch) -> None:
+    """Give the certificate and CSR of an activated key file their final paths, also after an interrupted restore."""
+    next_path = build_successor_name(build_base_path(item, "key"))
+    if is_same_file(next_path, pending.key):
+        move(next_path, pending.key)
+    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
+    if not os.path.lexists(next_path):
+        activate_public_files(item, pending.old_key_id)
 
 
 def may_change_attributes(file: safe_files.ExistingFile) -> bool:
@@ -307,8 +359,13 @@ def copy_attributes(path: str, next_path: str) -> None:
 
 def move(path: str, new_path: str) -> None:
     """Rename a file atomically and durably, replacing any file at ``new_path``."""
+    name = os.path.basename(path)
+    new_name = os.path.basename(new_path)
     with _open_directories(path, new_path) as (source, target):
-        os.rename(os.path.basename(path), os.path.basename(new_path), src_dir_fd=source, dst_dir_fd=target)
+        if is_same_file(path, new_path) and _lstat_in_directory(name, source).st_nlink > 1:
+            os.unlink(name, dir_fd=source)  # rename(2) would leave both links
+        else:
+            os.rename(name, new_name, src_dir_fd=source, dst_dir_fd=target)
 
 
 def _lstat_in_directory(name: str, directory: int) -> os.stat_result:
@@ -321,6 +378,6 @@ def build_state_file_name(path: str) -> str:
     return f"{digest[:32]}.json"
 
 
-def _get_state_file_path(state_dir: str, path: str) -> str:
+def get_pending_switch_path(state_dir: str, path: str) -> str:
     """Return the path of the file which records that a rotation is activating a new key at this path."""
     return os.path.join(state_dir, "rotations", build_state_file_name(path))

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     replaced_keys,
     rotation_certificates,
     rotation_files,
+    switch_obstacles,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
@@ -125,7 +126,7 @@ def run(
         if task.step == protocol.SWITCH.name:
             for key in keys:
                 _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
-            return [_switch(key, state_dir) for key in keys]
+            return [_switch(key, state_dir, warnings) for key in keys]
         request = task.read_relay(protocol.ANNOUNCED)
         return [_finish_rotation(key, state_dir, request["recorded"], warnings) for key in keys]
 
@@ -213,6 +214,21 @@ def _find_problem(
         problem = renaming.find_obstacle(successor, token.can_copy_objects)
     if problem or current is None:
         return problem
+    return _find_label_obstacle(item, token, current, state_dir)
+
+
+def _find_obstacle(key: _ObservedKey, state_dir: str) -> str | None:
+    """Return why a switch of the key in use would be refused, as far as that does not depend on its successor."""
+    if key.token is None or key.current is None or key.switched:
+        return None
+    label_obstacle = _find_label_obstacle(key.item, key.token, key.current, state_dir)
+    if label_obstacle:
+        return f"{key.location}: {label_obstacle}"
+    return switch_obstacles.find(key.item, str(key.current.key_id))
+
+
+def _find_label_obstacle(item: protocol.KeyItem, token: OpenToken, current: TokenObject, state_dir: str) -> str | None:
+    """Return why the key in use can be neither relabelled nor destroyed at the switch, or None."""
 
     obstacle = renaming.find_obstacle(current, token.can_copy_objects)
     if obstacle is None or not _only_signs(current):
@@ -269,10 +285,12 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
     """Describe the state of a key's rotation for the controller: the key in use, the new key and the old keys."""
     current = token_facts.read_facts(key.current) if key.current else None
     successor = None
+    next_key_id = None
     next_receipt = None
     if key.successor:
         successor = token_facts.read_facts(key.successor)
-        next_receipt = _receipts.read_receipt(state_dir, successor.key_id)
+        next_key_id = successor.key_id
+        next_receipt = _receipts.read_receipt(state_dir, next_key_id)
     replacement_times = replaced_keys.read(state_dir, key.location)
 
     key_id = None
@@ -300,9 +318,13 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
         "foreign": False,
         "begun": key.pending_switch is not None,
         "old_key_id": key.pending_switch.old_key_id if key.pending_switch and key.switched else None,
-        "next_key_id": successor.key_id if successor else None,
+        "next_key_id": next_key_id,
+        "next_algorithm": successor.algorithm if successor else None,
+        "next_modified": None,
+        "next_issuer_id": rotation_certificates.read_successor_issuer_id(key.item, next_key_id, state_dir),
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": bool(key.successor and key.item["archive"] and _may_encrypt(key.successor)),
+        "obstacle": _find_obstacle(key, state_dir),
         "old": [_build_predecessor_row(key, old, replacement_times, state_dir, warnings) for old in key.old_keys],
     }
 
@@ -346,6 +368,7 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
         raise KeyExists(
             f"{key.location}: a successor exists, but there is no key to replace; generate one with private_key"
         )
+    switch_obstacles.check(key.item, str(key.current.key_id))
     token_key_match.prove_match(key.successor)
 
     if _may_encrypt(key.successor) and key.item["archive"]:
@@ -358,14 +381,15 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
             )
 
 
-def _switch(key: _ObservedKey, state_dir: str) -> protocol.Row:
+def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.Row:
     """Activate a rotation's new key, if it is ready, with its certificate and CSR, or resume an interrupted attempt."""
     pending = key.pending_switch
     if not key.switched:
         if key.token is None or key.current is None or key.successor is None or key.problem:
             return _build_result_row(key, key.state, False)
         pending = rotation_files.PendingSwitch(key.location, str(key.successor.key_id), str(key.current.key_id))
-        rotation_certificates.convert_successor(key.item, pending.key_id)
+        warnings += rotation_certificates.convert_successor(key.item, pending.key_id)
+        rotation_certificates.copy_attributes_to_successor(key.item)
         predecessor_ids = {str(old.key_id) for old in key.old_keys}
         replaced_keys.add(state_dir, key.location, pending.old_key_id, predecessor_ids)
         rotation_files.write_pending_switch(state_dir, pending)
@@ -382,7 +406,7 @@ def _switch(key: _ObservedKey, state_dir: str) -> protocol.Row:
     # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
     has_further_successor = key.switched and key.successor is not None
     if not has_further_successor:
-        rotation_files.activate_public_files(key.item)
+        rotation_files.activate_public_files(key.item, pending.old_key_id)
     return _build_result_row(key, "switched", True, pending)
 
 

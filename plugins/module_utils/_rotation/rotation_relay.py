@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     replaced_keys,
     rotation_certificates,
     rotation_files,
+    rotation_lock,
 )
 
 
@@ -39,8 +40,19 @@ def run_step(
     if task.step == protocol.INSPECT.name:
         inspection: FlowResult[protocol.InspectionReply, protocol.InspectionRow] = step(task, state_dir)
         return replace(inspection, relay=_build_inspection_reply(task, inspection.results, state_dir))
-    if task.step != protocol.SWITCH.name:
+
+    with rotation_lock.hold(state_dir, task.check_mode):
+        if task.step == protocol.SWITCH.name:
+            return _run_switch(step, task, state_dir)
         return step(task, state_dir)
+
+
+def _run_switch(
+    step: Callable[[HostTask[protocol.RotationOptions], str], AnyFlowResult],
+    task: HostTask[protocol.RotationOptions],
+    state_dir: str,
+) -> AnyFlowResult:
+    """Run the step ``switch`` with the controller's verdicts, and update the receipts of the switched keys."""
 
     request = task.read_relay(protocol.SWITCH)
     params = task.params.copy()

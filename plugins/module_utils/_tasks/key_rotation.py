@@ -9,7 +9,8 @@
   successor must have a valid one of its own. A nonsigning successor must have the archive that the controller has
   confirmed and that this host's receipt names. In this order:
 
-  0. If key and certificate share a file, or the key is DER, rewrite the successor in the same form.
+  0. Rewrite the successor and its certificate in the form of the old files (key_formats.py, rotation_certificates.py).
+     What cannot be kept is refused beforehand (switch_obstacles.py).
   1. Set the successor's mode, owner, group and extended attributes; copy those of the old certificate and CSR to the
      new ones. Record that the old key is replaced, and that the switch is pending.
   2. Link the old key, certificate and CSR to the names under which they are kept.
@@ -23,7 +24,8 @@
 After a kill in 3, the successor is already active; the next run sees that from the pending switch, and continues. While
 a switch is pending, the step ``switch`` reports "changed", so that the services are notified.
 
-Keys on tokens have the same steps (rotation_on_tokens.py).
+The steps ``switch`` and ``announced`` hold the rotation lock. Between them, key_restore.py can undo the switch. Keys on
+tokens have the same steps (rotation_on_tokens.py).
 """
 
 from __future__ import annotations
@@ -35,7 +37,6 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     KeyExists,
@@ -52,7 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_facts,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference, usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
@@ -61,6 +62,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     rotation_certificates,
     rotation_files,
     rotation_relay,
+    switch_obstacles,
 )
 
 
@@ -199,8 +201,10 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
             "same path"
         )
 
-    problem = rotation_certificates.find_problem(item) if successor else None
     pending = rotation_files.read_pending_switch(state_dir, path)
+    if pending and current and pending.key_id == current.key_id and rotation_files.is_same_file(path, next_path):
+        successor = None  # an interrupted restore has left this link
+    problem = rotation_certificates.find_problem(item) if successor else None
     return _ObservedKey(item, path, current, successor, pending, problem)
 
 
@@ -213,9 +217,11 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
         )
 
     next_key_id = None
+    next_modified = None
     next_receipt = None
     if key.successor:
         next_key_id = key.successor.key_id
+        next_modified = rotation_files.read_modification_time(key.next_path)
         next_receipt = _receipts.read_receipt(state_dir, next_key_id)
     archived = predecessors.read_sealed_key_digest(key.current, state_dir)
 
@@ -240,14 +246,25 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
         "usage": usage,
         "modified": modified,
         **rotation_certificates.describe_current(key.item, key_id, state_dir),
-        "foreign": key.current is not None and key.current.bound_usage is None,
+        "foreign": _is_foreign(key, state_dir),
         "begun": key.pending_switch is not None,
         "old_key_id": key.pending_switch.old_key_id if key.pending_switch and key.switched else None,
         "next_key_id": next_key_id,
+        "next_algorithm": key.successor.algorithm if key.successor else None,
+        "next_modified": next_modified,
+        "next_issuer_id": rotation_certificates.read_successor_issuer_id(key.item, next_key_id, state_dir),
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": bool(key.successor and key.item["archive"] and _may_encrypt(key.successor, key.item)),
+        "obstacle": switch_obstacles.find(key.item, key_id) if key_id and not key.switched else None,
         "old": list(predecessors.build_rows(key.path, key.item, state_dir, warnings)),
     }
+
+
+def _is_foreign(key: _ObservedKey, state_dir: str) -> bool:
+    """Return whether another program generated the key in use: it has no usage mark, and no rotation removed that."""
+    if key.current is None or key.current.bound_usage is not None:
+        return False
+    return key.current.container != "traditional" or not replaced_keys.read(state_dir, key.path)
 
 
 def _find_usage(facts: KeyFacts, item: protocol.KeyItem) -> str | None:
@@ -280,13 +297,10 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
             f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
         )
 
+    switch_obstacles.check(key.item, key.current.key_id)
     load_validated(key.next_path, key.item["passphrase"])
     next_file, mode, owner, group = _choose_attributes(key)
     safe_files.needs_attribute_change(next_file, mode, owner, group)  # raises if this process may not set them
-    if not key_bundles.is_requested(key.item) and certificate_files.read_key_certificates(
-        key.path, key.current.key_id, None
-    ):
-        raise OptionError(f"{key.path}: it also holds the certificate, which would be lost; give it as certificate")
 
     if _may_encrypt(key.successor, key.item) and key.item["archive"]:
         receipt = _receipts.read_receipt(state_dir, key.successor.key_id)
@@ -300,18 +314,12 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
 def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.Row:
     """Replace a key, its certificate and its CSR with the new ones if those are ready, or resume doing so."""
     pending = key.pending_switch
-    if not key.switched:
+    if pending is None or not key.switched:
         if key.current is None or key.successor is None or key.problem:
             return _build_result_row(key, key.state, False)
         old_key_id = key.current.key_id
         pending = rotation_files.PendingSwitch(key.path, key.successor.key_id, old_key_id)
-        rotation_certificates.convert_successor(key.item, pending.key_id)
-        warnings += rotation_certificates.warn_of_dropped_names(key.item)
-
-        if key_bundles.is_requested(key.item):  # 0
-            rotation_certificates.bundle_successor(key.item, old_key_id)
-        else:
-            _keep_encoding(key)
+        warnings += _convert_successor(key, key.current, key.successor)  # 0
 
         _set_successor_attributes(key)  # 1
         short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(key.item)}
@@ -323,20 +331,23 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
 
         rotation_files.move(key.next_path, key.path)  # 3
 
-    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
-    has_further_successor = key.switched and key.successor is not None
-    if not has_further_successor:
-        rotation_files.activate_public_files(key.item)
+    rotation_files.complete_switch(key.item, pending)
     return _build_result_row(key, "switched", True, pending)
 
 
-def _keep_encoding(key: _ObservedKey) -> None:
-    """Convert the successor key from PEM to DER if the current key is DER, which its service then expects."""
-    old = safe_files.read_existing(key.path, MAX_KEY_FILE_SIZE)
-    new = safe_files.read_existing(key.next_path, MAX_KEY_FILE_SIZE)
-    if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
-        der = pem.read_private_key_block(new.content).content
-        safe_files.replace_all([safe_files.NewFile(key.next_path, der)], [new])
+def _convert_successor(key: _ObservedKey, current: KeyFacts, successor: KeyFacts) -> list[str]:
+    """Rewrite the successor and its certificate in the form that the services read now, and return warnings."""
+    # Not at the top: most runs switch no key.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
+
+    warnings = rotation_certificates.convert_successor(key.item, successor.key_id)
+    leaf = None
+    if current.container == "traditional":
+        leaf = rotation_certificates.read_successor_leaf(key.item, successor.key_id)
+    warnings += key_formats.convert_successor(key.item, current, successor, key.next_path, leaf)
+    if key_bundles.is_requested(key.item):
+        rotation_certificates.bundle_successor(key.item, current.key_id)
+    return warnings
 
 
 def _choose_attributes(key: _ObservedKey) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
@@ -368,10 +379,7 @@ def _set_successor_attributes(key: _ObservedKey) -> None:
     ):
         safe_files.set_attributes(next_file, mode, owner, group, extended_attributes_from=key.path)
 
-    for option in rotation_files.list_public_file_options(key.item):
-        next_path = rotation_files.build_successor_name(rotation_files.build_base_path(key.item, option))
-        if not rotation_certificates.has_challenge_password(next_path):  # the old file may be world-readable
-            rotation_files.copy_attributes(rotation_files.get_path(key.item, option), next_path)
+    rotation_certificates.copy_attributes_to_successor(key.item)
 
 
 def _build_result_row(
@@ -418,6 +426,7 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     if key.pending_switch is None or not key.switched:
         return _build_result_row(key, key.state, False)
 
+    rotation_files.complete_switch(key.item, key.pending_switch)  # a restore may have been interrupted
     old_path = key.get_predecessor_path(key.pending_switch.old_key_id)
     facts = read_facts(old_path, key.item["passphrase"])
     if facts is not None:

@@ -42,10 +42,15 @@ _INSPECTION_NULLABLE = (
     "modified",
     "not_before",
     "not_after",
+    "chain_not_after",
     "old_key_id",
     "next_key_id",
+    "next_algorithm",
+    "next_modified",
+    "next_issuer_id",
     "next_archived",
     "problem",
+    "obstacle",
     "issuer_id",
     "leaf",
 )
@@ -62,7 +67,7 @@ _REQUIRED_BY_STATE = {
     "switched": ("key_id", "old_key_id"),
 }
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")
-_TIMES = ("modified", "not_before", "not_after", "replaced")
+_TIMES = ("modified", "next_modified", "not_before", "not_after", "chain_not_after", "replaced")
 
 _RowT = TypeVar("_RowT", InspectionRow, Row)
 

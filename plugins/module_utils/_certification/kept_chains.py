@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep a certificate's chain when a CA returns the new certificate alone, as AD CS and ``openssl x509 -req`` do."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+except ImportError as error:
+    record_missing_library(error)
+
+
+def complete_chain(new_ders: Sequence[bytes], old_ders: Sequence[bytes]) -> list[bytes]:
+    """Return the new certificates, followed by the old chain if the leaf came alone and that chain verifies it.
+
+    The old chain is kept from the leaf's issuer on, up to its first expired certificate.
+
+    Args:
+        new_ders: The DER certificates from the CA, leaf first.
+        old_ders: The DER certificates that they replace, with or without the old leaf.
+    """
+    if len(new_ders) != 1:
+        return list(new_ders)
+    leaf = new_ders[0]
+
+    chain: list[bytes] = []
+    for der in old_ders:
+        if chain and _has_expired(der):
+            break
+        if chain or (_has_issued(der, leaf) and not _has_expired(der)):
+            chain.append(der)
+    return [leaf, *chain]
+
+
+def _has_issued(issuer_der: bytes, leaf_der: bytes) -> bool:
+    """Return whether one certificate's subject and key have issued another key's certificate."""
+    try:
+        issuer = x509.load_der_x509_certificate(issuer_der)
+        leaf = x509.load_der_x509_certificate(leaf_der)
+        if issuer.subject != leaf.issuer:
+            return False
+        issuer_key = issuer.public_key()
+    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):  # an old file may hold any kind of certificate
+        return False
+
+    # A self-signed certificate also verifies its own renewal, but is not its chain.
+    if certificate_reading.read_der(issuer_der, "").key_id == certificate_reading.read_der(leaf_der, "").key_id:
+        return False
+    return certificate_signature.is_signed_by(leaf, issuer_key)
+
+
+def _has_expired(der: bytes) -> bool:
+    """Return whether a certificate has expired, or has no readable expiry time."""
+    not_after = describe.describe_certificate(certificate_reading.read_der(der, ""))["not_after"]
+    return not_after is None or not_after <= times.format_time(times.now())

@@ -1,0 +1,186 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Put the previous key file back in service after a switch that its services did not accept.
+
+The new key, certificate and CSR become the successor again, so the next run generates and orders nothing. In order:
+
+1. Link the new files to the successor's names. The certificates of a combined file or keystore are written there.
+2. Rename the old CSR and certificate to the names in use.
+3. Rename the old key to the name in use.
+4. Forget the switch, and give the successor the form in which it was generated.
+
+After a kill before 3, the switch is still pending, and ``rotation_files.complete_switch`` undoes 1 and 2. After 3, the
+successor is ready. Each key and certificate has a file name at all times.
+
+Data may already be encrypted to a new nonsigning key, so such a switch is never undone. The caller checks what only
+the controller knows, such as bans and revocations.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FileMissing,
+    KeyExists,
+    KeyNotFound,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated, read_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    replaced_keys,
+    rotation_files,
+    rotation_lock,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption, PendingSwitch
+
+
+class RestoreItem(rotation_files.RotationPaths):
+    """The members of an item that a restore needs."""
+
+    passphrase: str | None
+
+
+@dataclass(frozen=True)
+class PreviousKey:
+    """The key that a pending switch has replaced, with its DER certificates: leaf first, none without the option."""
+
+    key_id: str
+    certificates: tuple[bytes, ...]
+
+
+def find_previous(item: RestoreItem, state_dir: str) -> PreviousKey | None:
+    """Return the key that ``restore`` would put back; None unless a switch is pending and its successor is active.
+
+    Raises:
+        KeyopsError: The previous key cannot be restored; the message says why.
+    """
+    path = reference.parse_path(item["key"]).path
+    pending = rotation_files.read_pending_switch(state_dir, path)
+    if pending is None:
+        return None
+    current = read_facts(path, item["passphrase"])
+    if current is None or current.key_id != pending.key_id:
+        return None
+
+    old_path = _get_old_path(item, "key", pending)
+    if not os.path.lexists(old_path):
+        raise KeyNotFound(f"{old_path}: the previous key no longer exists")
+    previous, _loaded = load_validated(old_path, item["passphrase"])
+    if previous.facts.key_id != pending.old_key_id:
+        raise KeyNotFound(f"{old_path}: it holds another key than the previous one")
+    for facts in (previous.facts, current):
+        _require_no_decryption_key(path, facts, state_dir)
+
+    next_path = _get_next_path(item, "key")
+    if os.path.lexists(next_path) and not rotation_files.is_same_file(next_path, path):
+        raise KeyExists(f"{next_path}: the new key already has a successor, so it cannot become one itself")
+    return PreviousKey(pending.old_key_id, _read_previous_certificates(item, pending))
+
+
+def _require_no_decryption_key(path: str, facts: KeyFacts, state_dir: str) -> None:
+    """Raise StateError if a key of the switch has an archive receipt or a nonsigning usage."""
+    if facts.bound_usage in NONSIGNING or _receipts.read_receipt(state_dir, facts.key_id):
+        raise StateError(
+            f"{path}: the key {facts.key_id[:16]}... is archived or decrypts data, and only signing keys are restored"
+        )
+
+
+def _read_previous_certificates(item: RestoreItem, pending: PendingSwitch) -> tuple[bytes, ...]:
+    """Return the previous key's DER certificates, or raise FileError if the item needs them and they are gone."""
+    if not item["certificate"]:
+        return ()
+    option: FileOption = "key" if key_bundles.is_requested(item) else "certificate"
+    path = _get_old_path(item, option, pending)
+    if not os.path.lexists(path) and os.path.lexists(_get_next_path(item, option)):
+        path = item["certificate"]  # an interrupted restore has moved it back
+
+    file = certificate_files.read(path, item["passphrase"])
+    if file is None:
+        raise FileMissing(f"{path}: the previous key has no certificate")
+    if not file.certificates or file.certificates[0].key_id != pending.old_key_id:
+        raise FileError(f"{path}: it does not hold the certificate of the previous key")
+    return tuple(certificate.der for certificate in file.certificates)
+
+
+def restore(item: RestoreItem, state_dir: str) -> None:
+    """Put the previous key, certificate and CSR back in service; do nothing if ``find_previous`` finds none.
+
+    Raises:
+        KeyopsError: As for ``find_previous``, or a file cannot be written.
+    """
+    with rotation_lock.hold(state_dir, check_mode=False):
+        if find_previous(item, state_dir) is None:
+            return
+        pending = rotation_files.read_pending_switch(state_dir, reference.parse_path(item["key"]).path)
+        if pending is None:
+            raise AssertionError("a previous key implies a pending switch")
+        rotation_files.complete_switch(item, pending)  # an earlier switch or restore may have been interrupted
+        _swap_files(item, pending)
+
+        replaced_keys.discard(state_dir, pending.key, pending.old_key_id)  # 4
+        rotation_files.remove_pending_switch(state_dir, pending.key)
+        _remove_second_names(item, pending)
+        _reset_successor(item)
+
+
+def _swap_files(item: RestoreItem, pending: PendingSwitch) -> None:
+    """Give the new files the successor's names, and the old files the names in use."""
+    moves = []
+    for option in reversed(rotation_files.list_public_file_options(item)):  # 1
+        path = rotation_files.resolve_public_path(item, option)
+        old_path = _get_old_path(item, option, pending)
+        if not os.path.lexists(path) or rotation_files.is_same_file(path, old_path):
+            continue  # the new key has no such file of its own
+        if os.path.lexists(old_path):
+            rotation_files.create_hard_link(path, _get_next_path(item, option))
+            moves.append((old_path, path))
+        else:  # the old key had no CSR
+            rotation_files.move(path, _get_next_path(item, option))
+
+    bundle = certificate_files.read(pending.key, item["passphrase"]) if key_bundles.is_requested(item) else None
+    if bundle:
+        safe_files.replace(safe_files.NewFile(_get_next_path(item, "certificate"), bundle.text.encode(), 0o644))
+    rotation_files.create_hard_link(pending.key, _get_next_path(item, "key"))
+
+    for old_path, path in moves:  # 2
+        rotation_files.move(old_path, path)
+    rotation_files.move(_get_old_path(item, "key", pending), pending.key)  # 3
+
+
+def _remove_second_names(item: RestoreItem, pending: PendingSwitch) -> None:
+    """Remove the kept certificate or CSR of the restored key where the file in use has the same content."""
+    if key_bundles.is_requested(item):
+        safe_files.remove(_get_old_path(item, "certificate", pending))
+    for option in rotation_files.list_public_file_options(item):
+        old_path = _get_old_path(item, option, pending)
+        if rotation_files.is_same_file(old_path, rotation_files.resolve_public_path(item, option)):
+            safe_files.remove(old_path)
+
+
+def _reset_successor(item: RestoreItem) -> None:
+    """Give the successor's key file the form in which it was generated."""
+    # Not at the top: most runs restore nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
+
+    file = certificate_files.read(_get_next_path(item, "certificate")) if item["certificate"] else None
+    leaf = file.certificates[0] if file and file.certificates else None
+    key_formats.reset_successor(_get_next_path(item, "key"), item["passphrase"], leaf)
+
+
+def _get_next_path(item: RestoreItem, option: FileOption) -> str:
+    return rotation_files.build_successor_name(rotation_files.build_base_path(item, option))
+
+
+def _get_old_path(item: RestoreItem, option: FileOption, pending: PendingSwitch) -> str:
+    return rotation_files.build_predecessor_name(rotation_files.build_base_path(item, option), pending.old_key_id)
