@@ -1,0 +1,86 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List the CAs whose CRL a task must renew, and choose the host that asks each."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: crl_renewals
+short_description: List the CAs whose CRL a task must renew, and choose the host that asks each
+version_added: 1.1.0
+description:
+  - Selects the CAs whose key is on a token or on another host. The result contains no secret.
+  - The role P(keyops.lifecycle.certify#role) uses this filter.
+author: keyops.lifecycle maintainers (@keyops)
+positional: issuer, hosts, hostvars
+options:
+  _input:
+    description: A list like C(keyops_keys).
+    type: list
+    elements: dict
+    required: true
+  issuer:
+    description: The issuer of the keys that name none, like C(keyops_issuer).
+    type: raw
+  hosts:
+    description: The names of the hosts among which to choose. Without them, no host is chosen.
+    type: list
+    elements: str
+  hostvars:
+    description: The variable C(hostvars), in which the role has recorded each host's result of this filter.
+    type: dict
+"""
+
+EXAMPLES = r"""
+- name: Count the CAs on tokens and other hosts
+  ansible.builtin.debug:
+    msg: "{{ keyops_keys | keyops.lifecycle.crl_renewals(keyops_issuer) | length }}"
+"""
+
+RETURN = r"""
+_value:
+  description: >-
+    For each distinct CA, its identifier C(ca), the C(key_index) of a key that it certifies, the longest C(days) of its
+    certificates, and the C(leader) who asks it.
+  type: list
+  elements: dict
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ansible.errors import AnsibleFilterError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.crl_renewals import (
+    Renewal,
+    choose_leader,
+    list_renewals,
+)
+
+
+def crl_renewals(
+    keys: list[dict[str, Any]],
+    issuer: object = None,
+    hosts: Sequence[str] = (),
+    hostvars: Mapping[str, Any] | None = None,
+) -> list[Renewal]:
+    """Return the keys' CAs on tokens and other hosts, each with the one of ``hosts`` that renews its CRL."""
+    try:
+        typed.require_keys(keys)
+        renewals = list_renewals(map(typed.normalize_declared_key, keys), issuer)
+    except OptionError as error:
+        raise AnsibleFilterError(f"keyops_keys: {error}") from error
+    if hostvars is not None:
+        for renewal in renewals:
+            renewal["leader"] = choose_leader(renewal["ca"], hosts, hostvars)
+    return renewals
+
+
+class FilterModule:
+    """Register the filter with Ansible."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"crl_renewals": crl_renewals}
