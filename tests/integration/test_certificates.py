@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -148,6 +149,58 @@ def test_your_tasks_are_those_of_a_rotation(
     Controller(scene.folder).playbook(host, "provision", variables(scene, host, {"tasks": str(tasks)}))
     check_certified(host, root)
     assert not list(host.folder.glob("*.issued"))
+
+
+def test_a_failing_key_or_issuer_stops_no_other(chain: tuple[CaFiles, CaFiles], host: story.Machine) -> None:
+    """The rows wait in another order than that of the keys, and the CA replies go to rotation_dir."""
+    root, dummy = chain
+    folder, secret = host.folder, "secret-5d1c09be77"
+    files = "-in {{ keyops_to_certify.request }} -out {{ keyops_to_certify.certificate }}"
+    command = f"openssl x509 -req {files} -CA {root.certificate} -CAkey {root.key} -copy_extensions copy"
+    name = "keyops_to_certify.key | basename"
+    first = [
+        {"ansible.builtin.fail": {"msg": "the CA is down"}, "when": f"{name} == 'down.key'"},
+        {"ansible.builtin.fail": {"msg": secret}, "no_log": True, "when": f"{name} == 'hidden.key'"},
+    ]
+    (folder / "first.yml").write_text(json.dumps(first))
+    (folder / "second.yml").write_text(json.dumps([{"ansible.builtin.command": command}]))
+    issuers_by_name = {name: {"tasks": str(folder / "first.yml")} for name in ("down", "hidden", "empty")}
+    issuers_by_name["good"] = {"tasks": str(folder / "second.yml")}
+    for name in ("remote1", "remote2"):
+        issuers_by_name[name] = {
+            "authority": {"host": host.name, "key": str(root.key), "certificate": str(root.certificate)}
+        }
+
+    keys = []
+    for name, issuer in issuers_by_name.items():
+        key = {"key": str(folder / f"{name}.key"), "usage": "authentication"}
+        request = {"path": str(folder / f"{name}.csr"), "subject": f"CN={name}"}
+        host.run("private_key", keys=[{**key, "algorithm": "ec-p256"}])
+        host.run("csr", keys=[{**key, **request}])
+        paths = {"certificate": str(folder / f"certs/{name}.pem"), "rotation_dir": str(folder / "work")}
+        keys.append({**key, **paths, "request": request, "issuer": issuer})
+    waiting = host.run("key_certificate", keys=issuers.list_certificate_items(keys, None))["waiting"]
+
+    role = {
+        "ansible.builtin.include_role": {"name": "keyops.lifecycle.certify", "tasks_from": "waiting.yml"},
+        "vars": {
+            "keyops_certify_keys": keys,
+            "keyops_state_dir": str(folder / "state"),
+            "__keyops_waiting_rows": waiting[::-1],
+        },
+    }
+    content = "{{ [__keyops_certify_problems, __keyops_certified] | to_json }}"
+    report = {"ansible.builtin.copy": {"dest": str(folder / "facts.json"), "content": content}}
+    failed = Controller(folder).start(host, [{"block": [role], "always": [report]}])
+    assert failed.process.wait(240) == 2 and "failed=1" in failed.text(), failed.text()
+
+    problems, certified = json.loads((folder / "facts.json").read_text())
+    causes = {Path(key).stem: cause for key, cause in problems.items()}
+    assert set(causes) == {"down", "hidden", "empty"} and secret not in str(causes)
+    assert "the CA is down" in causes["down"] and "work/certs_empty.pem.issued" in causes["empty"]
+    assert all(f"No certificate for {key}: " in failed.text() for key in problems)
+    assert sorted(Path(key).stem for key in certified) == ["good", "remote1", "remote2"]
+    assert sorted(os.listdir(folder / "certs")) == ["good.pem", "remote1.pem", "remote2.pem"]
 
 
 def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine) -> None:

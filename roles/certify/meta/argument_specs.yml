@@ -9,6 +9,7 @@ argument_specs:
     description:
       - An existing certificate is kept if it is valid and matches its key. Otherwise the controller submits the CSR to the
         issuer, validates the certificate and installs it on the host (module key_certificate).
+      - A failure for one key does not stop the others. The role fails at the end, and names each.
       - The keys and CSRs must already exist. The roles provision and rotate use this role.
     options:
       keyops_keys:

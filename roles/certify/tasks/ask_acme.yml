@@ -39,9 +39,14 @@
   rescue:
     - name: Record the failure, and continue with the other certificates and issuers
       ansible.builtin.set_fact:
-        __keyops_unsigned: "{{ __keyops_unsigned | default([]) + [__keyops_unissued | join(', ') ~ ': ' ~ __keyops_cause] }}"
+        __keyops_certify_problems: >-
+          {%- set problems = dict(__keyops_certify_problems) -%}
+          {%- for found, reply in __keyops_uncertified | map('last') | zip_longest(__keyops_issued.results | default([]), fillvalue={})
+              if not reply.get('issued') -%}
+          {%- set dummy = problems.update({found.key: reply.get('error') or __keyops_cause}) -%}
+          {%- endfor -%}
+          {{ problems }}
       vars:
-        # Do not use ansible_failed_result, which no_log in one of the user's tasks may have hidden.
         __keyops_cause: >-
           {{ __keyops_issued.msg | default(__keyops_acme_orders.msg if __keyops_acme_orders is not changed
-                                           else 'the challenges were not published; see the failed task') }}
+                                           else 'the challenges were not published: ' ~ __keyops_user_failure) }}

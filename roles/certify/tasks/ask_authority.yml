@@ -6,9 +6,8 @@
   ansible.builtin.set_fact:
     __keyops_issued:
       results: "{{ __keyops_replies }}"
-    __keyops_unsigned: >-
-      {{ __keyops_unsigned | default([])
-         + __keyops_uncertified | map(attribute='0.key') | zip(__keyops_replies | map(attribute='error', default=''))
-           | selectattr('1') | map('join', ': ') | list }}
+    __keyops_certify_problems: >-
+      {{ __keyops_certify_problems
+         | combine(dict(__keyops_uncertified | map(attribute='1.key') | zip(__keyops_replies | map(attribute='error', default='')) | selectattr('1'))) }}
   vars:
     __keyops_replies: "{{ __keyops_uncertified | map(attribute='1.request') | map('extract', __keyops_signed) | list }}"

@@ -3,7 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # For the issuers that key_certificate cannot call itself. Takes __keyops_waiting_rows, its return value, and optionally
-# __keyops_recorded_keys, the items of key_archive whose records get the new certificates.
+# __keyops_recorded_keys, the items of key_archive whose records get the new certificates. Serves all keys that it can,
+# and then fails once. __keyops_certify_problems has the cause for each key that has failed.
+- name: Clear the problems of an earlier run of the role
+  ansible.builtin.set_fact:
+    __keyops_certify_problems: {}
+
 - name: Submit the CSRs of all hosts in one batch per CA
   ansible.builtin.include_tasks: batches.yml
   when: __keyops_waiting_rows | selectattr('batch') | length > 0
@@ -18,13 +23,10 @@
     __keyops_current_issuer: "{{ __keyops_issuers[__keyops_issuer_number] }}"
   when: __keyops_uncertified | length > 0
 
-- name: Report the CSRs that were not signed
-  when: __keyops_unsigned | default([]) | length > 0
-  block:
-    - name: Fail for the keys without a certificate
-      ansible.builtin.fail:
-        msg: "No certificate for {{ __keyops_unsigned | join('; ') }}"
-  always:
-    - name: Clear the failures for the next run of the role
-      ansible.builtin.set_fact:
-        __keyops_unsigned: []
+- name: Fail for the keys that have a problem
+  ansible.builtin.fail:
+    msg: >-
+      {%- for key, cause in __keyops_certify_problems.items() -%}
+      {{ '' if key in __keyops_certified | default([]) else 'No certificate for ' }}{{ key }}: {{ cause }}{{ '' if loop.last else '. ' }}
+      {%- endfor -%}
+  when: __keyops_certify_problems | length > 0

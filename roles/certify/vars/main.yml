@@ -6,12 +6,22 @@
 __keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true) }}"
 # The certificates that wait for one issuer, as pairs of the desired certificate and the host's current state.
 __keyops_uncertified: >-
-  {{ __keyops_current_issuer.certificates | selectattr('certificate', 'in', dict.fromkeys(__keyops_waiting_rows | map(attribute='certificate')))
-     | zip(__keyops_waiting_rows | selectattr('certificate', 'in', dict.fromkeys(__keyops_current_issuer.certificates | map(attribute='certificate'))))
-     | list }}
-# The keys among them that have no certificate because a task has failed.
-__keyops_unissued: >-
-  {{ __keyops_uncertified | map('first') | zip_longest(__keyops_issued.results | default([]), fillvalue={'issued': none})
-     | rejectattr('1.issued') | map(attribute='0.key') }}
+  {%- set certificates = __keyops_current_issuer.certificates -%}
+  {%- set wanted = dict(certificates | map(attribute='certificate') | zip(certificates)) -%}
+  {%- set found = __keyops_waiting_rows | selectattr('certificate', 'in', wanted) | list -%}
+  {{ found | map(attribute='certificate') | map('extract', wanted) | zip(found) | list }}
+# The desired certificates among them that the issuer has returned, with its reply. The user's tasks leave that in a file.
+__keyops_obtained: >-
+  {{ __keyops_uncertified | map('first') | rejectattr('key', 'in', __keyops_certify_problems) | list if __keyops_current_issuer.kind == 'tasks'
+     else __keyops_uncertified | map('first') | zip(__keyops_issued.results | default([])) | map('combine') | selectattr('issued') | list }}
+# The items of key_archive for those keys.
+__keyops_obtained_archives: >-
+  {{ __keyops_recorded_keys | default([]) | selectattr('key', 'in', dict.fromkeys(__keyops_obtained | map(attribute='key'))) | list }}
+# Why one of the user's tasks has failed. Ansible passes the result to a rescue section even if no_log hides it.
+__keyops_user_failure: >-
+  {{ 'a task of the issuer failed; see its output above'
+     if ansible_failed_task.no_log | default(false) or ansible_failed_result['_ansible_no_log'] | default(false)
+        or not ansible_failed_result.msg | default('')
+     else 'a task of the issuer failed: ' ~ ansible_failed_result.msg }}
 # The challenges that the ACME server expects to be published.
 __keyops_challenges: "{{ __keyops_acme_orders.results | default([]) | map(attribute='challenges') | flatten | unique(case_sensitive=true) }}"

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import os
 import re
@@ -19,17 +20,28 @@ import story
 from authorities import CaFiles, authority, signed_by_openssl
 from outside import inspect_vault
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+    certificate_files,
+    certificate_restore,
+    uninstalled_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.token_csrs import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileError,
     FileMissing,
+    KeyopsError,
     OptionError,
     PolicyRefused,
+    StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 KEYS = {
     "mail": ("key_transport", "rsa-2048", ["emailProtection"]),
@@ -374,3 +386,267 @@ def test_a_token_s_csr_of_an_earlier_release_lacks_the_derived_address(case: Cer
         key_file.read_facts((case.host.folder / "mail.key").read_bytes(), None), None, stored_csr=(b"", kept)
     )
     assert key.build_csr_content(item, "key_agreement") == kept
+
+
+def file_issuer(ca: CaFiles) -> dict:
+    return {"authority": {"key": str(ca.key), "certificate": str(ca.certificate), "days": 7}}
+
+
+def run_to_failure(case: Certified, *items: dict, **options: object) -> dict:
+    """Return the result of a task that fails for some of its items."""
+    with pytest.raises(KeyopsError) as raised:
+        case.run(*items, **options)
+    return raised.value.result
+
+
+def list_error_classes(result: dict) -> list[str | None]:
+    return [row["error"] and row["error"]["class"] for row in result["results"]]
+
+
+def open_case_vault(case: Certified) -> object:
+    return open_vault({"backend": "sqlite", "path": str(case.host.vault_path)}, False)
+
+
+@pytest.fixture(name="orders")
+def _orders(monkeypatch: pytest.MonkeyPatch) -> list:
+    """The CSRs that were submitted to an issuer."""
+    submitted = []
+    submit = issuing.submit
+
+    def record(issuer: dict, items: list, context: issuing.IssuerContext) -> list:
+        submitted.extend(items)
+        return submit(issuer, items, context)
+
+    monkeypatch.setattr(issuing, "submit", record)
+    return submitted
+
+
+def test_a_problem_of_one_item_costs_no_order_and_stops_no_other(case: Certified, orders: list) -> None:
+    folder, issuer = case.host.folder, file_issuer(case.made)
+    (folder / "foreign.pem").write_text(case.issue("tls"))
+    (folder / "link.pem").symlink_to(folder / "elsewhere.pem")
+    problems = [
+        ("OptionError", {"subject": "CN=other"}),
+        ("FileMissing", {"certificate": str(folder / "no/such/mail.pem")}),
+        ("FileError", {"certificate": str(folder / "link.pem")}),
+        ("FileError", {"certificate": str(folder / "mail.key")}),
+        ("KeyExists", {"certificate": str(folder / "foreign.pem"), "key": str(folder / "other.key")}),
+        ("OptionError", {"issuer": {"tasks": str(folder / "missing.yml")}}),
+    ]
+    for error_class, change in problems:
+        items = (case.item("mail", **{"issuer": issuer, **change}), case.item("tls", issuer=issuer, renew=True))
+        for check_mode in (True, False):
+            orders.clear()
+            result = run_to_failure(case, *items, check_mode=check_mode)
+            assert list_error_classes(result) == [error_class, None] and result["error_class"] == error_class, change
+            assert [row["changed"] for row in result["results"]] == [False, True] and "waiting" not in result
+            assert len(orders) == (0 if check_mode else 1)
+            assert result["results"][0]["error"]["message"] in result["msg"]
+
+
+def test_a_banned_key_and_a_refused_certificate_are_both_named(case: Certified) -> None:
+    (row,) = case.run(case.item("mail"), check_mode=True)["results"]
+    with contextlib.closing(open_case_vault(case)) as vault:
+        bans.add(vault, {row["key_id"]: ""}, "stolen")
+    refused = case.issue("tls", GOOD["tls"][0], "extendedKeyUsage=clientAuth")
+    result = run_to_failure(case, case.item("mail", issued=case.issue("mail")), case.item("tls", issued=refused))
+    assert list_error_classes(result) == ["BannedRefused", "CertificateRefused"] and case.read_pem("mail") is None
+    assert "mail.pem" in result["msg"] and "tls.pem" in result["msg"]
+
+
+def test_a_malformed_issuer_stops_the_task_before_any_change(case: Certified) -> None:
+    with pytest.raises(OptionError, match="exactly one of"):
+        case.run(case.item("tls", issuer=file_issuer(case.made)), case.item("mail", issuer={"other": {}}))
+    assert case.read_pem("tls") is None
+
+
+def test_a_key_that_needs_no_certificate_passes_no_check(case: Certified) -> None:
+    (case.host.folder / "live.pem").write_text(case.issue("tls"))
+    (case.host.folder / "tls.pem").symlink_to("live.pem")
+    (row,) = case.run(case.item("tls", issuer={"tasks": "/no/such.yml"}))["results"]
+    assert row["error"] is None and not row["changed"]
+
+
+def test_an_issuer_is_checked_once_per_usage(case: Certified, monkeypatch: pytest.MonkeyPatch) -> None:
+    checked = []
+    monkeypatch.setattr(issuer_checks, "check_issuer", lambda _issuer, usage, *_more: checked.append(usage))
+    issuer, folder = file_issuer(case.made), case.host.folder
+    (folder / "copy.csr").write_text((folder / "tls.csr").read_text())
+    copy = case.item("tls", issuer=issuer, path=str(folder / "copy.csr"), certificate=str(folder / "copy.pem"))
+    case.run(case.item("tls", issuer=issuer), copy, case.item("mail", issuer=issuer), check_mode=True)
+    assert checked == ["authentication", "key_transport"]
+
+
+@pytest.mark.parametrize("failing", ["mail", "tls"])
+def test_a_failed_installation_is_not_ordered_again(
+    case: Certified, orders: list, monkeypatch: pytest.MonkeyPatch, failing: str
+) -> None:
+    items = [case.item(name, issuer=file_issuer(case.made)) for name in KEYS]
+    replace_all = safe_files.replace_all
+
+    def fill_disk(files: list, observed: list = ()) -> None:
+        for number, file in enumerate(files):
+            if file.path.endswith(f"/{failing}.pem"):
+                raise FileError(f"{file.path}: the disk is full")
+            replace_all([file], observed[number : number + 1])
+
+    with monkeypatch.context() as patch:
+        patch.setattr(safe_files, "replace_all", fill_disk)
+        result = run_to_failure(case, *items)
+    assert list_error_classes(result) == ["FileError" if name == failing else None for name in KEYS]
+    assert [row["changed"] for row in result["results"]] == [name != failing for name in KEYS]
+    assert case.run(*items)["changed"] and case.read_pem(failing) and len(orders) == 2
+    assert not list((case.host.folder / "state/uninstalled").iterdir())
+
+
+def test_the_old_chain_stays_if_it_verifies_a_lone_leaf(case: Certified, tmp_path: Path) -> None:
+    chain = case.made.certificate.read_text()
+    case.run(case.item("tls", issued=case.issue("tls") + chain))
+    leaf = case.issue("tls")
+    case.run(case.item("tls", issued=leaf, renew=True))
+    assert case.read_pem("tls") == leaf + chain
+    other = signed_by_openssl(authority(tmp_path / "other"), (case.host.folder / "tls.csr").read_text())
+    case.run(case.item("tls", issued=other, renew=True))
+    assert case.read_pem("tls") == other
+
+
+@pytest.mark.parametrize(
+    ("certificate", "expected"),
+    [("certs/tls.pem", "certs_tls.pem.issued"), ("work/certs_tls.pem.next", "certs_tls.pem.next.issued")],
+)
+def test_replies_go_to_rotation_dir(case: Certified, certificate: str, expected: str) -> None:
+    folder = case.host.folder
+    (folder / "ca.yml").write_text("[]")
+    item = case.item("tls", certificate=str(folder / certificate), rotation_dir=str(folder / "work"))
+    (row,) = case.run({**item, "issuer": {"tasks": str(folder / "ca.yml")}})["waiting"]
+    assert row["issued_path"] == str(folder / "work" / expected)
+    Path(row["issued_path"]).write_text(case.issue("tls"))
+    assert case.run(item)["changed"] and not list(folder.rglob("*.issued"))
+
+
+def test_an_unusable_rotation_dir_fails_only_the_keys_that_wait_for_tasks(case: Certified) -> None:
+    folder = case.host.folder
+    (folder / "ca.yml").write_text("[]")
+    tasks, missing = {"tasks": str(folder / "ca.yml")}, str(folder / "no/such/work")
+    mail = case.item("mail", issuer=file_issuer(case.made), rotation_dir=missing)
+    result = run_to_failure(case, mail, case.item("tls", issuer=tasks, rotation_dir=missing))
+    assert list_error_classes(result) == [None, "FileMissing"]
+
+    namesakes = []
+    for name in KEYS:
+        (folder / name).mkdir()
+        path = str(folder / name / "certs/site.pem")
+        namesakes.append(case.item(name, issuer=tasks, certificate=path, rotation_dir=str(folder / "work")))
+    assert list_error_classes(run_to_failure(case, *namesakes)) == ["OptionError", "OptionError"]
+
+
+def renew_in_place(case: Certified, layout: str = "pem") -> tuple[dict, Path]:
+    """Install three generations of the TLS key's certificate in a file of this layout; return the item and the file."""
+    folder = case.host.folder
+    key, passphrase = folder / "tls.key", None
+    path = key if layout == "combined" else folder / f"tls.{layout}"
+    if layout == "der":
+        path.write_bytes(story.openssl("x509", "-outform", "DER", stdin=case.issue("tls").encode()))
+    elif layout == "p12":
+        passphrase = "a-password-of-the-keystore"
+        (folder / "first.pem").write_text(case.issue("tls"))
+        files = ("-inkey", key, "-in", folder / "first.pem", "-out", path)
+        story.openssl("pkcs12", "-export", *files, "-passout", f"pass:{passphrase}")
+        key = path
+    item = case.item("tls", key=str(key), certificate=str(path), passphrase=passphrase, issuer_id="one", renew=True)
+    for _generation in range(3):
+        case.run({**item, "issued": case.issue("tls") + case.made.certificate.read_text()})
+    return {**item, "issuer": file_issuer(case.made)}, path
+
+
+def read_chain(item: dict) -> tuple[bytes, ...]:
+    return tuple(part.der for part in certificate_files.read(item["certificate"], item["passphrase"]).certificates)
+
+
+@pytest.mark.parametrize("layout", ["pem", "der", "combined", "p12"])
+def test_a_rollback_is_followed_by_no_order(case: Certified, orders: list, layout: str) -> None:
+    item, path = renew_in_place(case, layout)
+    state_dir = str(case.host.folder / "state")
+    path.chmod(0o640)
+    previous = read_chain(item)
+    case.run(item)
+    rejected = read_chain(item)
+    assert certificate_restore.find_previous(item, state_dir) == previous != rejected
+
+    for _repetition in range(2):
+        certificate_restore.restore(item, state_dir)
+        assert read_chain(item) == previous and certificate_restore.find_previous(item, state_dir) == ()
+    assert path.stat().st_mode & 0o777 == 0o640
+    assert path.read_bytes().startswith(b"-----") == (layout in ("pem", "combined"))
+    assert not case.run({**item, "renew": False})["changed"]
+
+    (case.host.folder / "ca.yml").write_text("[]")
+    result = case.run({**item, "issuer": {"tasks": str(case.host.folder / "ca.yml")}})
+    assert read_chain(item) == rejected and len(orders) == 1 and "waiting" not in result
+    assert any("/uninstalled/" in warning for warning in result["warnings"])
+    assert certificate_restore.find_previous(item, state_dir) == previous
+
+
+@pytest.mark.parametrize("cause", ["csr", "issuer", "due", "revoked", "discarded"])
+def test_a_rejected_certificate_is_replaced(
+    case: Certified, orders: list, monkeypatch: pytest.MonkeyPatch, cause: str
+) -> None:
+    item, _path = renew_in_place(case)
+    state_dir = str(case.host.folder / "state")
+    rejected = read_chain(item)
+    certificate_restore.restore(item, state_dir)
+    if cause == "csr":
+        case.request("tls", subject="CN=other")
+        item["subject"] = "CN=other"
+    elif cause == "issuer":
+        item["issuer_id"] = "two"
+    elif cause == "due":
+        later = times.now() + datetime.timedelta(days=4)
+        monkeypatch.setattr(times, "now", lambda: later)
+    elif cause == "revoked":
+        with contextlib.closing(open_case_vault(case)) as vault:
+            key_notes.add_revocations(vault, {canonical.hash_bytes(rejected[0]): "operator"})
+    else:
+        os.remove(certificate_restore.describe_rejected(item, state_dir).rpartition(" ")[2])
+    case.run(item)
+    assert len(orders) == 1 and read_chain(item)[0] != rejected[0]
+
+
+def test_a_rejected_certificate_is_validated_again_and_then_dropped(case: Certified) -> None:
+    item, _path = renew_in_place(case)
+    state_dir = str(case.host.folder / "state")
+    certificate_restore.restore(item, state_dir)
+    policy = {"usages": {"authentication": {"certificate_max_validity": {"value": "2d", "source": "a test"}}}}
+    with pytest.raises(PolicyRefused):
+        case.run(item, policy=policy)
+    assert not uninstalled_certificates.read(state_dir, item["certificate"])["content"]
+
+
+def test_a_restore_that_was_killed_can_be_repeated(case: Certified) -> None:
+    item, path = renew_in_place(case)
+    state_dir = str(case.host.folder / "state")
+    previous, content = certificate_restore.find_previous(item, state_dir), path.read_bytes()
+    certificate_restore.restore(item, state_dir)
+    path.write_bytes(content)  # as if only the rejected certificate had been saved
+    certificate_restore.restore(item, state_dir)
+    assert read_chain(item) == previous
+
+
+def test_a_service_s_copy_of_the_leaf_does_not_shorten_the_backup(case: Certified) -> None:
+    item, _path = renew_in_place(case)
+    served = {"key": item["key"], "certificate": item["certificate"], "leaf": str(case.host.folder / "leaf.pem")}
+    state_dir = str(case.host.folder / "state")
+    story.run_flow("key_services", keys=[served], state_dir=state_dir)
+    previous = read_chain(item)
+    case.run(item)
+    story.run_flow("key_services", keys=[served], state_dir=state_dir)
+    assert certificate_restore.find_previous(item, state_dir) == previous and len(previous) == 2
+
+
+def test_another_key_s_certificate_is_never_restored(case: Certified) -> None:
+    (case.host.folder / "tls.pem").write_text(case.issue("mail"))
+    case.run(case.item("tls", issued=case.issue("tls")))
+    item, state_dir = case.item("tls", key=None, passphrase=None), str(case.host.folder / "state")
+    assert certificate_restore.find_previous(item, state_dir) == ()
+    with pytest.raises(StateError, match="no previous certificate"):
+        certificate_restore.restore(item, state_dir)
