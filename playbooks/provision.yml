@@ -4,6 +4,7 @@
 ---
 # Generate keys, archive the nonsigning ones, create CSRs and obtain certificates (docs/reference/certificates.md):
 #   ansible-playbook -i inventory keyops.lifecycle.provision
+# For one host after the other, add -e keyops_serial=1.
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
@@ -12,16 +13,21 @@
 
 - name: Provision keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  serial: "{{ keyops_serial | default(0) }}"
+  strategy: "{{ 'ansible.builtin.linear' if keyops_serial is defined else lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
   gather_facts: false
+  vars:
+    __keyops_role: provision
   tasks:
-    - name: Run the role, and summarize even after a failure
-      block:
-        - name: Generate, archive and certify
-          ansible.builtin.import_role:
-            name: keyops.lifecycle.provision
-            rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use
-      always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [provision]
+    - name: Run the role
+      ansible.builtin.import_tasks: tasks/{{ 'batch' if keyops_serial is defined else 'without_batches' }}.yml
+
+- name: Finish
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  strategy: ansible.builtin.linear
+  gather_facts: false
+  vars:
+    __keyops_role: provision
+  tasks:
+    - name: Report on the batches
+      ansible.builtin.import_tasks: tasks/{{ 'after_batches' if keyops_serial is defined else 'nothing' }}.yml

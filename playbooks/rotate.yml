@@ -6,6 +6,7 @@
 #   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
 #   one of them:                    the same and -e keyops_rotate_only=/etc/keyops/mail.key
 #   a key that an audit named:      -e '{"keyops_rotate_key_ids": ["3b0c44..."]}'
+#   one host after the other:       -e keyops_serial=1
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
@@ -14,15 +15,21 @@
 
 - name: Rotate keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  serial: "{{ keyops_serial | default(0) }}"
+  strategy: "{{ 'ansible.builtin.linear' if keyops_serial is defined else lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
   gather_facts: false
+  vars:
+    __keyops_role: rotate
   tasks:
-    - name: Run the role, and summarize even after a failure
-      block:
-        - name: Rotate
-          ansible.builtin.import_role:
-            name: keyops.lifecycle.rotate
-      always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [rotate]
+    - name: Run the role
+      ansible.builtin.import_tasks: tasks/{{ 'batch' if keyops_serial is defined else 'without_batches' }}.yml
+
+- name: Finish
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  strategy: ansible.builtin.linear
+  gather_facts: false
+  vars:
+    __keyops_role: rotate
+  tasks:
+    - name: Report on the batches
+      ansible.builtin.import_tasks: tasks/{{ 'after_batches' if keyops_serial is defined else 'nothing' }}.yml

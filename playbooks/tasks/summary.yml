@@ -6,6 +6,8 @@
 - name: Summarize by key
   ansible.builtin.debug:
     msg: >-
-      {{ ([inventory_hostname] if lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is search('free|host_pinned') else ansible_play_hosts_all)
+      {{ (ansible_play_hosts_all
+          if __keyops_in_lockstep | default(lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is not search('free|host_pinned'))
+          else [inventory_hostname])
          | keyops.lifecycle.run_summary(hostvars, __keyops_summarized, ansible_check_mode) }}
   run_once: true

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    batch_sizes,
     host_patterns,
     required_hosts,
     variable_names,
@@ -37,12 +38,18 @@ class ActionModule(LifecycleAction):
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
+        in_batches = self._variables.get(batch_sizes.IN_BATCHES)
+        if in_batches:  # the playbook checks once for all batches
+            return {"changed": False, "results": []}
         if task.params["runs_on"] is not None:
             self._require_hosts(task, task.params["runs_on"])
             return {"changed": False, "results": []}
         if task.params["pattern"] is None:
             names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
-            return inventory_check.run(task, list(self._read_hosts(names)))
+            hosts = list(self._read_hosts(names))
+            if in_batches is False:
+                batch_sizes.require_unset({host.name: host.variables for host in hosts})
+            return inventory_check.run(task, hosts)
         if task.params["variables"]:
             inventory_check.require_variables(task.params["variables"], self._read_hosts(task.hosts))
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
@@ -52,6 +59,8 @@ class ActionModule(LifecycleAction):
         """Raise InventoryMistake unless the later plays have the hosts that they need."""
         # The keyword hosts is evaluated with these variables, which include none of the inventory.
         play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
+        if runs_on == "hosts" and batch_sizes.VARIABLE in play_variables:
+            batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
         required = [name for name in task.params["variables"] if name not in play_variables]
         if required:
             inventory_check.require_variables(required, self._read_hosts(task.hosts))

@@ -47,7 +47,8 @@ options:
       - Like the keyword C(hosts), it reads C(keyops_host) and C(keyops_hosts) from extra variables and the variables of
         the play, and not from the inventory. O(pattern) is ignored.
       - V(controller) needs C(localhost), and V(any) needs any host.
-      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost).
+      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost). It also
+        fails if C(keyops_serial) is not a valid batch size.
       - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
       - V(host) needs C(keyops_host). So does V(former_host), which needs C(localhost) instead if the inventory no
         longer has that host.

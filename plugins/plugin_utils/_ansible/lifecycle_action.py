@@ -43,7 +43,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file, validation, variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    batch_sizes,
+    id_file,
+    validation,
+    variable_names,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
     is_in_lockstep,
@@ -160,6 +165,12 @@ class LifecycleAction(ModuleRunner):
             return self._finish(
                 self._add_failure_context({"failed": True, "msg": str(error), "error_class": type(error).__name__})
             )
+        except AnsibleConnectionFailure as error:
+            # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
+            if not self._variables.get(batch_sizes.IN_BATCHES) or self._task.ignore_unreachable:
+                raise
+            failure = {"failed": True, "msg": f"the host is unreachable: {error}", "error_class": "HostError"}
+            return self._finish(self._add_failure_context(failure))
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""

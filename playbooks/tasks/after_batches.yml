@@ -1,0 +1,35 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Report on all batches of keyops_serial, and fail the hosts whose failure batch.yml has deferred. No host is contacted.
+- name: Warn of mistakes in the inventory
+  keyops.lifecycle.inventory_check:
+  run_once: true
+
+- name: Summarize
+  ansible.builtin.import_tasks: summary.yml
+  vars:
+    __keyops_summarized: ["{{ __keyops_role }}"]
+    __keyops_in_lockstep: true
+
+- name: Fail the hosts that failed in their batch
+  ansible.builtin.fail:
+    msg: "{{ __keyops_batch_failure }}"
+  when: __keyops_batch_failure | default(none) is not none and not __keyops_service_down | default(false)
+
+# Later plays must not assume that the hosts that were not started have their keys.
+- name: End the run if a service did not come back
+  ansible.builtin.fail:
+    msg: "{{ __keyops_batch_failure | default('A service did not come back. See the error above.', true) }}"
+  any_errors_fatal: true
+  when: __keyops_service_down | default(false)
+
+- name: Fail the hosts that did not finish their batch
+  ansible.builtin.fail:
+    msg: This host failed or became unreachable. See the error above.
+  when: not __keyops_batch_succeeded | default(false)
+
+- name: Reset the outcome for a later playbook
+  ansible.builtin.set_fact:
+    __keyops_batch_succeeded: false

@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Run the role __keyops_role on one batch of keyops_serial. Ansible ends the run when all hosts of a batch fail, so a failure is only recorded
+# here, and after_batches.yml fails the host. For the same reason, the collection's modules report an unreachable host as a failure.
+
+# This check is not rescued. It covers the hosts of all batches, and the role does not repeat it.
+- name: Refuse mistakes in the inventory
+  keyops.lifecycle.inventory_check:
+    strict: "{{ keyops_strict | default(false) }}"
+    only_if_strict: true
+  run_once: true
+  when: ansible_play_hosts[0] in ansible_play_batch
+
+- name: Stop if a service did not come back
+  ansible.builtin.include_tasks: stop_batches.yml
+  run_once: true
+  vars:
+    __keyops_down: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('__keyops_service_down', 'defined') | selectattr('__keyops_service_down')
+         | map(attribute='inventory_hostname') | list }}
+  when: __keyops_down | length > 0
+
+- name: Run the role, and defer a failure
+  vars:
+    __keyops_in_batches: true
+  block:
+    - name: Connect to the host
+      ansible.builtin.raw: "true"  # the role may have to install Python first
+      vars:
+        ansible_become: false
+      register: __keyops_connection
+      ignore_unreachable: true
+      check_mode: false
+      changed_when: false
+      failed_when: false
+      when: keyops_keys | default([]) != [] or keyops_tokens | default([]) != []
+
+    - name: Fail if the host is unreachable
+      ansible.builtin.fail:
+        msg: "the host is unreachable: {{ __keyops_connection.msg | default('see above') }}"
+      when: __keyops_connection is unreachable
+
+    - name: Run the role
+      ansible.builtin.import_tasks: run_{{ __keyops_role }}.yml
+
+    - name: Run the remaining handlers
+      ansible.builtin.meta: flush_handlers
+
+    - name: Record the success
+      ansible.builtin.set_fact:
+        __keyops_batch_succeeded: true
+  rescue:
+    - name: Record the failure
+      ansible.builtin.set_fact:
+        __keyops_batch_failure: >-
+          {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
+
+# Ansible counts some failures although they were rescued, such as that of a task file that cannot be loaded.
+- name: Let the next batch start
+  ansible.builtin.meta: clear_host_errors
+
+# Otherwise a host whose errors were just cleared would continue where it had stopped.
+- name: End the batch
+  ansible.builtin.meta: end_batch

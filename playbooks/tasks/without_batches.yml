@@ -1,0 +1,16 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Run the role __keyops_role on all hosts at once. Its first task refuses a keyops_serial that Ansible did not see while it loaded the playbook.
+- name: Run the role, and summarize even after a failure
+  block:
+    - name: Run the role
+      ansible.builtin.import_tasks: run_{{ __keyops_role }}.yml
+      vars:
+        __keyops_in_batches: false
+  always:
+    - name: Summarize
+      ansible.builtin.import_tasks: summary.yml
+      vars:
+        __keyops_summarized: ["{{ __keyops_role }}"]

@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Refuse a ``keyops_serial`` that is invalid, or that Ansible would ignore and so restart all services at once."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+
+VARIABLE = "keyops_serial"
+#: The playbooks that take ``keyops_serial`` set this variable for their role, to true or false. Elsewhere it is unset.
+IN_BATCHES = "__keyops_in_batches"
+
+_SIZE = re.compile(r"[0-9]{1,9}|(100|[1-9][0-9]?)%")
+
+
+def require_valid(value: object) -> None:
+    """Raise InventoryMistake unless the value is a number of hosts, a percentage, or a list of them."""
+    sizes = value if isinstance(value, list) else [value]
+    if not sizes or not all(_SIZE.fullmatch(str(size)) for size in sizes):
+        raise InventoryMistake(
+            f"Nothing was done, because {VARIABLE} is not a valid batch size. Give a number of hosts "
+            f"(-e {VARIABLE}=1), a percentage (-e {VARIABLE}=25%), or a list of them "
+            f"""(-e '{{"{VARIABLE}": [1, "25%"]}}')."""
+        )
+
+
+def require_unset(variables_by_host: Mapping[str, Collection[str]]) -> None:
+    """Raise InventoryMistake if a host has ``keyops_serial``, although its playbook was loaded without batches."""
+    for host, variables in variables_by_host.items():
+        if VARIABLE in variables:
+            raise InventoryMistake(
+                f"Nothing was done, because {VARIABLE} is set for {host} where Ansible cannot use it for batches, "
+                f"such as in the inventory. Pass it as an extra variable, as in -e {VARIABLE}=1, or in the vars of "
+                "the import_playbook that names this playbook. In a job of the role schedule, set "
+                f"variables: {{{VARIABLE}: 1}}."
+            )
