@@ -17,7 +17,13 @@ description:
   - A successor is activated once it is intact and has its own valid certificate. A nonsigning successor must also be
     archived in the vault, with a receipt on this host.
   - The certificate is validated as in M(keyops.lifecycle.key_certificate), and converted to PEM unless both it and the
-    current certificate are DER.
+    current certificate are DER. If it comes without a chain, the old chain is kept where it verifies the certificate.
+  - The new key is written as DER if the old one is. A TLS key also keeps a traditional format (PKCS#1 or SEC1), if its
+    O(keys[].usage) is V(authentication) and its certificate is limited to C(serverAuth) or C(clientAuth). Other keys
+    need PKCS#8 for their usage mark, and get a warning.
+  - If the path of the certificate or CSR is a symbolic link, its target is replaced. The switch is refused if another
+    user could redirect that link, if the key or certificate has other hard links, or if every user can read the key
+    and O(keys[].mode) is not set.
   - Apart from that, files are only renamed, and each rename is durable. An interrupted run leaves the old key, the new
     key, or both, and the next run completes the switch.
   - A switch is reported as changed until O(state=announced) confirms that the services have loaded the new key. If a

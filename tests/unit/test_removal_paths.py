@@ -123,7 +123,6 @@ SAFE = {
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
         "activate_public_files": CERTIFICATE,
-        "complete_switch": "removes a second hard link to the key in use",
         "write_pending_switch": STATE,
     },
     "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
