@@ -20,7 +20,6 @@
         test "$(cat cert.pem chain.pem)" = "$(cat fullchain.pem)"
       changed_when: false
 
-# The old certificates are kept, and are low findings (KL013).
 - name: Audit again
   ansible.builtin.import_playbook: keyops.lifecycle.audit
   vars:

@@ -45,6 +45,15 @@ options:
     description: Maps each inventory name to the path of the certificate that signs the host's recovery requests.
     type: dict
     default: {}
+  renewal:
+    description:
+      - Maps each inventory name to the settings with which its keys are rotated. They determine when the certificate
+        of a key in O(declared) is overdue, and the remedy. Each member is optional.
+      - C(ahead) is the host's C(keyops_rotate_ahead), by default V(30d). C(has_issuer) is whether it has a
+        C(keyops_issuer). C(ca_certificate) is the path of that issuer's certificate, if it is a CA on the controller.
+    type: dict
+    default: {}
+    version_added: 1.1.0
   policy:
     description:
       - The policy, a dictionary or the name of a built-in profile. Findings cite the rule and its source.
@@ -60,7 +69,9 @@ options:
     elements: str
     default: []
   expiring_within:
-    description: Report agent certificates that expire within this period. The maximum is 90 days.
+    description:
+      - Report the certificates of agents and of O(requesters) that expire within this period. The maximum is 90 days.
+      - For the certificates of declared keys, see O(renewal).
     type: str
     default: 30d
   weak_keys:
@@ -343,6 +354,7 @@ ARGUMENT_SPEC = {
     "declared": {"type": "dict", "default": {}},
     "tokens": {"type": "dict", "default": {}, "no_log": False},
     "requesters": {"type": "dict", "default": {}},
+    "renewal": {"type": "dict", "default": {}},
     "policy": {"type": "raw"},
     "trust_anchors": {"type": "list", "elements": "str", "default": []},
     "expiring_within": {"type": "str", "default": "30d"},

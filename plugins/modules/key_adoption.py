@@ -15,6 +15,7 @@ description:
   - Runs on the controller only, once per host, so do not delegate it. It writes the proposals of
     M(keyops.lifecycle.private_key_info) to C(HOST.yml), in the form of a C(host_vars) file.
   - Keys that cannot be adopted are commented out. Text from the host is never evaluated as a template.
+  - If a rotation could not keep a key's access, format or links, the task warns, and the item gets a comment.
   - An edited file is never replaced. If the proposal has changed since it was written, the new one goes to
     C(HOST.yml.new), with a warning.
   - If the search was incomplete, the task fails and writes nothing.

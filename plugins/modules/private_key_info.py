@@ -48,7 +48,9 @@ options:
         type: str
         choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
       certificate:
-        description: Path of the key's certificate, which need not exist. It counts only for C(may_have_encrypted).
+        description: >-
+          Path of the key's certificate, which need not exist. It counts only for C(may_have_encrypted) and
+          RV(installed_certificates).
         type: path
         version_added: 1.1.0
       certificates:
@@ -56,6 +58,10 @@ options:
         type: list
         elements: path
         default: []
+      rotation_dir:
+        description: The directory of the key's successor and predecessors, if it has one, for RV(kept_files).
+        type: path
+        version_added: 1.1.0
   search:
     description:
       - Discovers private keys, certificates and CSRs in directories, by content rather than by file name. Also reports
@@ -687,6 +693,62 @@ receipts:
       description: SHA-256 digest of that event.
       type: str
       returned: always
+kept_files:
+  description:
+    - The files and token objects that O(search) found and that this collection keeps on purpose, according to this
+      host's records. They are also in the other return values.
+    - The successors and predecessors of O(keys) are read with the passphrase of their key.
+  returned: with O(search)
+  type: list
+  elements: dict
+  version_added: 1.1.0
+  contains:
+    path:
+      description: The path or URI.
+      type: str
+      returned: always
+    kind:
+      description:
+        - V(successor) or V(predecessor) of a key, V(export) for an exported file, or V(certificate).
+        - The last is a certificate or CSR of a replaced or delivered key, a backup, a refused or rejected
+          certificate, or a CA's record.
+      type: str
+      returned: always
+    key_id:
+      description: The key ID. V(null) for an exported file.
+      type: str
+      returned: always
+    key:
+      description: The item of O(keys) to which a successor or predecessor belongs, or V(null).
+      type: str
+      returned: always
+installed_certificates:
+  description: One item per item of O(keys) whose O(keys[].certificate) begins with a certificate of that key.
+  returned: with O(search)
+  type: list
+  elements: dict
+  version_added: 1.1.0
+  contains:
+    key:
+      description: The key reference.
+      type: str
+      returned: always
+    path:
+      description: Path of the certificate.
+      type: str
+      returned: always
+    not_before:
+      description: Start of the validity period.
+      type: str
+      returned: always
+    not_after:
+      description: End of the validity period.
+      type: str
+      returned: always
+    chain_not_after:
+      description: The earliest expiry among its issuers in the same file, or V(null).
+      type: str
+      returned: always
 public_keys:
   description:
     - The public keys of RV(certificates), RV(certificate_requests) and RV(authorized_keys) by their key IDs, in base64
@@ -713,6 +775,12 @@ proposals:
       type: list
       elements: str
       returned: always
+    warnings:
+      description: What a rotation cannot keep, although a service may rely on it.
+      type: list
+      elements: str
+      returned: always
+      version_added: 1.1.0
     protection:
       description: V(java_default) for a keystore with Java's default password, V(passphrase) for any other, or V(null).
       type: str

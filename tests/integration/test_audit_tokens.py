@@ -10,9 +10,14 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 
+import existing_keys
 import local_play
 import tokens
 from ordinary_user import drop_unreadable_ssh_findings
+from outside import key_id
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
+from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 
 
 def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> None:
@@ -50,3 +55,32 @@ def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> Non
     assert {finding["place"] for finding in findings} == {"pkcs11:token=NSS Certificate DB"}
     for pin in (*pins.values(), *unsound.pins.values()):
         assert pin not in output and pin not in json.dumps(outcome)
+
+
+def test_only_a_recorded_predecessor_on_a_token_is_kept(tmp_path: Path) -> None:
+    store = tokens.softhsm(tmp_path / "softhsm")
+    pins = tokens.new_pins()
+    pin = ["--pin", pins["pin"]]
+    store.run(["softhsm2-util", "--init-token", "--free", "--label", "ops", "--so-pin", pins["so_pin"], *pin])
+    state = str(tmp_path / "state")
+    uri = store.uri("ops", object="mail")
+    for number, label in enumerate(("mail", "mail.{short}", "mail.{short}"), 1):
+        path = existing_keys.issue(tmp_path / str(number)).key
+        target = ["--token", "ops", "--label", label.format(short=key_id(path)[:16]), "--id", f"0{number}"]
+        assert store.run(["softhsm2-util", "--import", str(path), *target, *pin]).returncode == 0
+    recorded = key_id(tmp_path / "2.key")
+    replaced_keys.add(state, uri, recorded, ())
+    (tmp_path / "keys").mkdir()
+    defaults = {name: option.get("default") for name, option in ARGUMENT_SPEC["search"]["options"].items()}
+
+    result = store.call(
+        "private_key_info",
+        keys=[{"key": uri, "pin": pins["pin"]}],
+        tokens=[{"uri": store.uri("ops"), "pin": pins["pin"]}],
+        search={**defaults, "paths": [str(tmp_path / "keys")]},
+        authorized_keys=[],
+        state_dir=state,
+    )
+
+    kept = result["extra"]["kept_files"]
+    assert [(row["kind"], row["key_id"], row["key"]) for row in kept] == [("predecessor", recorded, uri)]

@@ -15,6 +15,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
@@ -25,13 +26,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
     LocatedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, WrongPassphrase
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, proposed_usage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
     CertificatePaths,
     ProposalRow,
     ProposedItem,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -44,6 +48,8 @@ _UNSUPPORTED = {
 _SSH_CONTAINERS = ("openssh", "putty", "ssh1")
 #: The suffix that key rotation gives to the next key and to previous keys.
 _ROTATION_SUFFIX = re.compile(r"\.(?:next|[0-9a-f]{16})$")
+#: A new combined file that waits for its first certificate, in the ``rotation_dir`` that adoption proposes.
+_STAGED_FILE = re.compile(r"/keyops/[^/]+\.new/[^/]+$")
 #: haproxy loads site.pem.key together with site.pem.
 _HAPROXY_KEY_SUFFIXES = (".pem.key", ".crt.key")
 #: The maximum number of paths in one message.
@@ -77,6 +83,8 @@ class _Proposal:
     item: ProposedItem
     obstacles: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    #: What a rotation cannot keep, although a service may rely on it.
+    warnings: list[str] = field(default_factory=list)
     #: ``java_default``, ``passphrase`` for any other password, or None.
     protection: str | None = None
 
@@ -132,7 +140,11 @@ def _build_host_context(inventory: Inventory, state_dir: str, problems: list[str
 def _build_row(proposal: _Proposal) -> ProposalRow:
     """Return one entry of the module's return value ``proposals``: the suggested inventory item for a found key."""
     return ProposalRow(
-        item=proposal.item, obstacles=proposal.obstacles, notes=proposal.notes, protection=proposal.protection
+        item=proposal.item,
+        obstacles=proposal.obstacles,
+        notes=proposal.notes,
+        warnings=proposal.warnings,
+        protection=proposal.protection,
     )
 
 
@@ -171,7 +183,37 @@ def _build_proposal(found: LocatedKey, evidence: Evidence | None, host: _HostCon
         _add_usage(proposal, evidence, chosen)
     except KeyopsError as error:
         proposal.obstacles.append(str(error))
+    _warn_of_switch(proposal, found, evidence, chosen, host.problems)
     return proposal
+
+
+def _warn_of_switch(
+    proposal: _Proposal, found: LocatedKey, evidence: Evidence, chosen: CertificateFile | None, problems: list[str]
+) -> None:
+    """Add warnings about the access, format and links that a rotation cannot keep, by the rules of the switch."""
+    item = proposal.item
+    proposal.warnings += key_file_warnings.list_warnings(found.file_info.mode, has_mode_option="mode" in item)
+
+    if evidence.facts.container == "traditional" and "usage" in item:
+        leaf = chosen.leaf if chosen else None
+        reason = key_formats._find_reason_for_pkcs8(cast(key_rotation.KeyItem, item), evidence.facts, leaf)
+        if reason:
+            proposal.warnings.append(
+                f"it is in a traditional format, and its successor will be in PKCS#8, because {reason}. Check that "
+                "the programs that use it can read PKCS#8"
+            )
+
+    if chosen and chosen.path != found.file_info.path and _has_other_links(chosen.path, problems):
+        proposal.warnings.append(f"{chosen.path}: {key_file_warnings.explain_hard_links()}")
+
+
+def _has_other_links(path: str, problems: list[str]) -> bool:
+    """Return whether a file has more than one hard link."""
+    try:
+        return os.lstat(path).st_nlink > 1
+    except OSError as error:
+        problems.append(f"{untrusted_files.format_path(path)}: not looked at, {error.strerror}")
+        return False
 
 
 def _explain_managed_elsewhere(found: LocatedKey, evidence: Evidence | None, host: _HostContext) -> str | None:
@@ -185,7 +227,7 @@ def _explain_managed_elsewhere(found: LocatedKey, evidence: Evidence | None, hos
     if manager:
         return f"{manager} manages this key; leave it out, because two tools must not renew one key"
 
-    if _ROTATION_SUFFIX.search(path) or _is_below(path, host.state_dir):
+    if _ROTATION_SUFFIX.search(path) or _STAGED_FILE.search(path) or _is_below(path, host.state_dir):
         return "this collection keeps this key for a rotation or a recovery; leave it out"
     return None
 
@@ -260,12 +302,12 @@ def _add_file_options(proposal: _Proposal, found: LocatedKey, algorithm: str) ->
     try:
         item["mode"] = f"{key_files.read_mode(mode):04o}"
     except OptionError:
-        proposal.notes.append(f'its mode {mode} is not allowed for a key; set mode: "0600"')
+        proposal.notes.append(f"mode is omitted, because new keys cannot have {mode}")
     item["owner"] = host_search.get_owner(key_file)
     item["group"] = host_search.get_group(key_file)
 
     if key_file.links > 1:
-        proposal.obstacles.append("the file has other hard links, which would keep the old key; remove them")
+        proposal.obstacles.append(key_file_warnings.explain_hard_links())
 
 
 def _add_certificate(

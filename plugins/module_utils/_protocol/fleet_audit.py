@@ -35,6 +35,7 @@ class Options(PolicyOptions):
     #: The results of hsm_info, by host.
     tokens: dict[str, Any]
     requesters: dict[str, Any]
+    renewal: dict[str, Any]
     trust_anchors: list[str]
     expiring_within: str
     weak_keys: str

@@ -27,6 +27,7 @@ class KeyItem(ExistingKeyItem):
     usage: str | None
     certificate: str | None
     certificates: list[str]
+    rotation_dir: str | None
 
 
 class TokenItem(TypedDict):
@@ -181,6 +182,33 @@ class ReceiptRow(EvidenceReceipt):
     log_digest: str
 
 
+#: The kinds of kept files.
+SUCCESSOR = "successor"
+PREDECESSOR = "predecessor"
+EXPORT = "export"
+PUBLIC_FILE = "certificate"
+
+
+class KeptFileRow(TypedDict):
+    """An item of ``kept_files``."""
+
+    path: str
+    kind: str
+    key_id: str | None
+    #: The named key to which a successor or predecessor belongs.
+    key: str | None
+
+
+class InstalledCertificateRow(TypedDict):
+    """An item of ``installed_certificates``: the validity of a named key's certificate, as a rotation reads it."""
+
+    key: str
+    path: str
+    not_before: str | None
+    not_after: str | None
+    chain_not_after: str | None
+
+
 class SearchStatistics(TypedDict):
     """The return value ``searched``."""
 
@@ -232,6 +260,7 @@ class ProposalRow(TypedDict):
     item: ProposedItem
     obstacles: list[str]
     notes: list[str]
+    warnings: list[str]
     protection: str | None
 
 
@@ -245,6 +274,8 @@ class ReturnValues(TypedDict, total=False):
     public_keys: dict[str, str]
     searched: SearchStatistics
     receipts: list[ReceiptRow]
+    kept_files: list[KeptFileRow]
+    installed_certificates: list[InstalledCertificateRow]
     proposals: list[ProposalRow]
     not_looked_at: list[str]
 

@@ -5,9 +5,11 @@
 
 1. Search the given directories for private keys, certificates, CSRs and authorized_keys entries (host_search.py).
 2. Read the public facts of the named keys, and of the keys on the searched tokens (inspected_tokens.py). Errors are
-   reported per key.
+   reported per key. Recognize their successors and predecessors (kept_keys.py).
 3. Gather the usage evidence for all keys in one pass, and evaluate each key as archiving would.
-4. With ``search.propose``, describe each key that was found as an item of ``keyops_keys`` (proposals.py).
+4. With ``search``, list the files that this collection keeps on purpose (kept_files.py), and the validity of the named
+   keys' certificates.
+5. With ``search.propose``, describe each key that was found as an item of ``keyops_keys`` (proposals.py).
 
 Results contain only public facts. An unreadable key does not fail the task, because finding such keys is its purpose.
 """
@@ -19,7 +21,7 @@ import os
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
@@ -49,6 +51,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import inspected_tokens
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.kept_keys import KeptKey
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 
 #: The maximum number of nearby certificates, and of SSH uses, that are returned per key; all of them are evaluated.
 #: Without a limit, an attacker who copies both keys and certificates could multiply the size of the result.
@@ -100,7 +104,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     reader = KeyReader()
     named_keys = _inspect_named_keys(params["keys"], tokens, reader)
     named_paths = {key.path for key in named_keys}
-    keys = named_keys + _list_searched_keys(searched, named_paths)
+    problems: list[str] = []
+    kept_keys = _find_kept_keys(params["keys"], searched, tokens, state_dir, problems)
+    keys = named_keys + _list_searched_keys(searched, named_paths, kept_keys)
     if tokens:
         keys += [_convert_token_key(key) for key in tokens.other_keys]
 
@@ -110,7 +116,6 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     gathered = evidence_gathering.gather(subjects, state_dir, ssh_paths=ssh_paths, findings=findings)
     results = _build_key_rows(keys, gathered)
 
-    problems: list[str] = []
     receipts: Sequence[Receipt] = ()
     receipt_problems: Sequence[str] = ()
     if searched:
@@ -125,6 +130,11 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         extra["receipts"] = [_build_receipt_row(receipt) for receipt in receipts]
 
     # 4
+    if searched:
+        extra["kept_files"] = _list_kept_files(searched, keys, kept_keys, receipts, state_dir, problems)
+        extra["installed_certificates"] = _describe_installed_certificates(named_keys, state_dir, problems)
+
+    # 5
     if searched and search_options and search_options.get("propose"):
         extra["proposals"] = _build_proposals(searched, gathered, state_dir, problems)
 
@@ -147,6 +157,73 @@ def _inspect_named_keys(
         else:
             keys.append(_inspect_key_file(item, reader))
     return keys
+
+
+def _find_kept_keys(
+    items: Sequence[protocol.KeyItem],
+    searched: host_search.SearchResult | None,
+    tokens: inspected_tokens.TokenInspection | None,
+    state_dir: str,
+    problems: list[str],
+) -> list[KeptKey]:
+    """Return the successors and predecessors of the named keys that the search has found."""
+    if not searched:
+        return []
+
+    # Imported here, because only a search needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import kept_keys
+
+    kept = list(kept_keys.find_in_files(items, searched.inventory.keys, state_dir, problems))
+    if tokens:
+        kept += kept_keys.find_on_tokens(tokens, state_dir, problems)
+    return kept
+
+
+def _list_kept_files(
+    searched: host_search.SearchResult,
+    keys: Sequence[_InspectedKey],
+    kept_keys: Sequence[KeptKey],
+    receipts: Sequence[Receipt],
+    state_dir: str,
+    problems: list[str],
+) -> list[protocol.KeptFileRow]:
+    """Return the module's return value ``kept_files``."""
+    # Imported here, because only a search needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import kept_files
+
+    key_ids = {key.facts.key_id for key in keys if key.facts}
+    return kept_files.build_rows(searched.inventory, kept_keys, key_ids, receipts, state_dir, problems)
+
+
+def _describe_installed_certificates(
+    keys: Sequence[_InspectedKey], state_dir: str, problems: list[str]
+) -> list[protocol.InstalledCertificateRow]:
+    """Return the validity of each key's certificate and its chain, from the code that reads it for a rotation."""
+    # Imported here, because only a search needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
+
+    rows = []
+    for key in keys:
+        path = key.item.get("certificate")
+        if not path or not key.facts:
+            continue
+        item = cast("key_rotation.KeyItem", {"passphrase": None, **key.item, "acme": None})
+        try:
+            current = rotation_certificates.describe_current(item, key.facts.key_id, state_dir)
+        except KeyopsError as error:
+            problems.append(f"{untrusted_files.format_path(path)}: not looked at, {error}")
+            continue
+
+        if current["not_after"]:
+            row = protocol.InstalledCertificateRow(
+                key=untrusted_files.format_path(key.item["key"]),
+                path=untrusted_files.format_path(path),
+                not_before=current["not_before"],
+                not_after=current["not_after"],
+                chain_not_after=current["chain_not_after"],
+            )
+            rows.append(row)
+    return rows
 
 
 def _build_key_rows(keys: Sequence[_InspectedKey], gathered: evidence_gathering.GatheredEvidence) -> list[protocol.Row]:
@@ -271,11 +348,14 @@ def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKe
     return _InspectedKey(item, path, file_info, encrypted, container, facts, named_certificates, problem)
 
 
-def _list_searched_keys(searched: host_search.SearchResult | None, named_paths: set[str]) -> list[_InspectedKey]:
+def _list_searched_keys(
+    searched: host_search.SearchResult | None, named_paths: set[str], kept_keys: Sequence[KeptKey]
+) -> list[_InspectedKey]:
     """Return the keys that the search found, except those in files that the option ``keys`` names."""
     if not searched:
         return []
 
+    kept_facts = {kept.location: kept.facts for kept in kept_keys}
     keys = []
     for found in searched.inventory.keys:
         path = found.file_info.path
@@ -292,6 +372,8 @@ def _list_searched_keys(searched: host_search.SearchResult | None, named_paths: 
             found_by_search=True,
             part=found.part,
         )
+        if key.facts is None and path in kept_facts:  # decrypted with the passphrase of the key to which it belongs
+            key = replace(key, facts=kept_facts[path], error=None)
         keys.append(key)
     return keys
 

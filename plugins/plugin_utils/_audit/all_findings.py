@@ -16,7 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     declared_usage,
     fleet_findings,
     fleet_keys,
+    kept_files,
     key_findings,
+    renewal_findings,
     token_findings,
     weak_keys,
 )
@@ -40,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_s
     build_ssh_evidence,
     find_evidence,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner, RenewalSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
@@ -56,6 +59,8 @@ class AuditSettings:
         inventory: The inventory sources, in the form that ``-i`` accepts.
         requesters: By host, the path of the certificate with which it signs recovery requests.
         hosts: All hosts of the inventory, whether audited or not.
+        renewal: By host, the settings that determine what a rotation would do.
+        playbook_dir: The base directory of relative paths on the controller.
     """
 
     policy: Policy | None
@@ -67,6 +72,8 @@ class AuditSettings:
     inventory: Sequence[str] = ()
     requesters: Mapping[str, Any] = field(default_factory=dict)
     hosts: frozenset[str] = frozenset()
+    renewal: Mapping[str, RenewalSettings] = field(default_factory=dict)
+    playbook_dir: str = ""
 
 
 @dataclass(frozen=True)
@@ -105,16 +112,18 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
     weaknesses = weak_keys.find_weak_keys(public_keys.by_key_id, settings.weak_keys)
 
     findings: list[Finding] = []
-    context = key_findings.KeyContext(settings.policy, vault, settings.audit_time, signing_key_ids)
+    now = settings.audit_time.now
+    planner = Planner(all_keys, vault, settings.policy, now, settings.renewal, settings.playbook_dir)
+    context = key_findings.KeyContext(settings.policy, vault, settings.audit_time, planner, signing_key_ids)
     for key, usage in zip(all_keys, usages):
         findings += key_findings.evaluate_key(key, usage, context)
 
     findings += public_keys.contradictions
-    findings += _locate_weak_keys(hosts, all_keys, weaknesses)
+    findings += _locate_weak_keys(hosts, all_keys, weaknesses, vault)
     findings += fleet_findings.find_copies(all_keys)
     agent_key_ids = agent_findings.collect_agent_key_ids(vault, settings.recovery_groups)
     findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
-    findings += fleet_findings.find_expiring_certificates(all_keys, settings.audit_time)
+    findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)
     findings += fleet_findings.find_expiring_data_recovery_agents(hosts, settings.audit_time)
     findings += fleet_findings.find_unaudited_locations(hosts)
@@ -240,12 +249,15 @@ def _find_archived_keys_that_sign(
 
 
 def _locate_weak_keys(
-    hosts: Sequence[ObservedHost], all_keys: Sequence[ObservedKey], weaknesses: weak_keys.WeakKeys
+    hosts: Sequence[ObservedHost],
+    all_keys: Sequence[ObservedKey],
+    weaknesses: weak_keys.WeakKeys,
+    vault: ObservedVault | None,
 ) -> Iterator[Finding]:
     """Yield an audit finding for each copy of a weak private key.
 
     If no host has the private key, yield one for each certificate and authorized_keys entry with its public key
-    instead.
+    instead, except for the certificates that this collection keeps on purpose.
     """
     located_key_ids = set()
     for key in all_keys:
@@ -255,7 +267,10 @@ def _locate_weak_keys(
             yield Finding(kind, key.host, key.location, key.key_id, detail)
 
     for host in hosts:
-        occurrences = [(certificate.key_id, certificate.source) for certificate in host.certificates]
+        occurrences = []
+        for certificate in host.certificates:
+            if certificate.key_id in weaknesses.by_key_id and not kept_files.is_kept(certificate, vault):
+                occurrences.append((certificate.key_id, certificate.source))
         occurrences += host.ssh_entries
         for key_id, location in dict.fromkeys(occurrences):
             if key_id in weaknesses.by_key_id and key_id not in located_key_ids:

@@ -375,7 +375,7 @@ CERTIFICATE_EXPIRED = Kind(
     severity="high",
     title="Expired certificate of a declared key",
     remedy=(
-        "Renew it: the playbook provision does if the key has an issuer. If the key is kept only to decrypt old data, "
+        "Renew it: the playbook rotate does if the key has an issuer. If the key is kept only to decrypt old data, "
         "accept this finding."
     ),
 )
@@ -384,7 +384,7 @@ CERTIFICATE_EXPIRING = Kind(
     slug="certificate-expiring",
     severity="medium",
     title="Certificate of a declared key that expires soon",
-    remedy="Renew it before it expires: the playbook provision does if the key has an issuer.",
+    remedy="Its renewal is overdue. The playbook rotate renews it if the key has an issuer; run that daily.",
 )
 KEY_BANNED = Kind(
     id="KL043",

@@ -82,6 +82,7 @@ class ObservedCertificate:
         ca: Whether it is a CA certificate.
         other_paths: The paths of further copies on the same host.
         der: Empty if the host did not send the content.
+        kept_paths: The paths at which, according to the host's records, this collection keeps it on purpose.
     """
 
     host: str
@@ -96,6 +97,21 @@ class ObservedCertificate:
     ca: bool = False
     other_paths: tuple[str, ...] = ()
     der: bytes = field(default=b"", repr=False)
+    kept_paths: tuple[str, ...] = ()
+
+    def is_stored_at(self, path: str | None) -> bool:
+        """Return whether the certificate, or a copy of it, was found at this path."""
+        return path == self.source or path in self.other_paths
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedValidity:
+    """The validity of the certificate at ``path``, and the earliest expiry among the CA certificates in that file."""
+
+    path: str
+    not_before: str | None
+    not_after: str | None
+    chain_not_after: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,9 +145,13 @@ class ObservedKey:
         ssh_uses: The SSH files that contain its public key.
         refusal: The reason why the key cannot be archived, or None.
         error: The reason why the key could not be read, or None.
-        declared: The key's item in ``keyops_keys``, or an empty dictionary.
+        declared: The key's item in ``keyops_keys``, or an empty dictionary. A successor or predecessor has only the
+            options that it shares with the key in use.
         path: The key reference as the host knows it, without the key's number in its file.
         allows_everything: Whether its token lets it both sign and decrypt. This does not show that it has signed.
+        has_hard_links: Whether its file has other hard links.
+        installed: The validity of the certificate that its item names, if that file holds one for this key.
+        kept_as: Why the host keeps it on purpose: ``successor``, ``predecessor``, ``export`` or None.
     """
 
     host: str
@@ -155,6 +175,9 @@ class ObservedKey:
     declared: DeclaredKey = field(default_factory=DeclaredKey, repr=False)
     path: str = ""
     allows_everything: bool = False
+    has_hard_links: bool = False
+    installed: ObservedValidity | None = None
+    kept_as: str | None = None
 
     @property
     def on_token(self) -> bool:
@@ -229,7 +252,7 @@ class ObservedVault:
 
 @dataclass(frozen=True, slots=True)
 class AuditTime:
-    """The time of the audit, and how long before an expiry it starts to warn."""
+    """The time of the audit, and how long before the expiry of an agent's or requester's certificate it warns."""
 
     now: datetime.datetime
     warning_period: datetime.timedelta

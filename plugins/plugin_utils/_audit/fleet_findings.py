@@ -13,7 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     AuditTime,
     Finding,
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ObservedKey,
     ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.key_findings import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
 
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20
@@ -94,7 +94,10 @@ def _collect_key_ids(hosts: Sequence[ObservedHost]) -> set[str]:
 def find_certificates_without_key(
     hosts: Sequence[ObservedHost], agent_key_ids: frozenset[str], vault: ObservedVault | None
 ) -> Iterator[Finding]:
-    """Yield a finding for each certificate whose private key is on no host, except for CAs and recovery agents."""
+    """Yield a finding for each certificate whose private key is on no host.
+
+    The certificates of CAs and recovery agents are skipped, and so are those that this collection keeps on purpose.
+    """
     known_key_ids = _collect_key_ids(hosts)
     known_key_ids.update(agent_key_ids)
     for host in hosts:
@@ -102,6 +105,9 @@ def find_certificates_without_key(
             if certificate.kind != "certificate" or certificate.ca:
                 continue
             if not certificate.key_id or certificate.key_id in known_key_ids:
+                continue
+            path = kept_files.find_unkept_path(certificate, vault)
+            if path is None:
                 continue
 
             subject_name = certificate.subject or "an unnamed subject"
@@ -113,48 +119,12 @@ def find_certificates_without_key(
             yield Finding(
                 finding_kinds.CERTIFICATE_WITHOUT_KEY,
                 host=host.name,
-                location=certificate.source,
+                location=path,
                 key_id=certificate.key_id,
                 detail=detail,
                 subject=certificate.not_after or "",
                 remedy=remedy,
             )
-
-
-def find_expiring_certificates(keys: Iterable[ObservedKey], audit_time: AuditTime) -> Iterator[Finding]:
-    """Yield an audit finding for each key listed in the inventory whose certificate has expired or expires soon."""
-    for key in keys:
-        if not key.declared:
-            continue
-        certificate = _choose_certificate_in_use(key)
-        if certificate is None:
-            continue
-        not_after = parse_timestamp(certificate.not_after)
-        if not_after is None or not_after > audit_time.now + audit_time.warning_period:
-            continue
-
-        if not_after > audit_time.now:
-            kind = finding_kinds.CERTIFICATE_EXPIRING
-            verb = "expires"
-        else:
-            kind = finding_kinds.CERTIFICATE_EXPIRED
-            verb = "expired"
-        detail = f"the certificate {certificate.source} {verb} on {certificate.not_after}"
-        yield Finding(kind, key.host, key.location, key.key_id or "", detail, subject=certificate.not_after or "")
-
-
-def _choose_certificate_in_use(key: ObservedKey) -> ObservedCertificate | None:
-    """Return the key's certificate that the inventory names, or else the one that expires last; None if it has none."""
-    issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
-    declared_path = key.declared.get("certificate")
-    named = [certificate for certificate in issued if _is_stored_at(certificate, declared_path)]
-    candidates = named or issued
-    return max(candidates, key=lambda certificate: certificate.not_after or "", default=None)
-
-
-def _is_stored_at(certificate: ObservedCertificate, path: str | None) -> bool:
-    """Return whether the certificate, or a copy of it, was found at this path."""
-    return path == certificate.source or path in certificate.other_paths
 
 
 def find_expiring_requester_certificates(
@@ -168,7 +138,7 @@ def find_expiring_requester_certificates(
     for host in hosts:
         path = str(paths_by_host.get(host.name) or "")
         for certificate in host.certificates:
-            if certificate.kind != "certificate" or not _is_stored_at(certificate, path):
+            if certificate.kind != "certificate" or not certificate.is_stored_at(path):
                 continue
             expiry = _check_expiry(certificate, audit_time)
             if expiry is None:

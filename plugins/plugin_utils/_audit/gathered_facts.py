@@ -25,7 +25,7 @@ import functools
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ObservedHost,
     ObservedKey,
     ObservedReceipt,
+    ObservedValidity,
 )
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
@@ -52,6 +53,15 @@ _MAX_ALGORITHMS = 32
 #: The item of every key that is not in ``keyops_keys``. Nearly all keys share it.
 _UNDECLARED: DeclaredKey = {}
 _PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
+
+
+class _KeptFile(NamedTuple):
+    """A file or token object that this collection keeps on purpose; ``key`` is the key to which a kept key belongs."""
+
+    path: str
+    kind: str
+    key_id: str | None
+    key: str | None
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[ObservedHost, ...]:
@@ -163,6 +173,11 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
     certificates += reader.read_rows(
         "certificate_requests", lambda row: _read_certificate(name, row, "certificate request")
     )
+    kept = {(file.path, file.key_id): file for file in reader.read_rows("kept_files", _read_kept_file)}
+    if kept:
+        certificates = [_mark_kept_certificate(certificate, kept) for certificate in certificates]
+    installed = dict(reader.read_rows("installed_certificates", _read_installed_certificate))
+
     certificates_by_key: dict[str, list[ObservedCertificate]] = {}
     for certificate in certificates:
         certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
@@ -177,7 +192,12 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
         """Parse an entry of the ``results`` of private_key_info, or return None if its key does not exist."""
         if not _exists(row):
             return None
-        return _read_key(name, row, certificates_by_key, declared_by_path)
+        key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
+        kept_file = kept.get((key.path, key.key_id))
+        if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
+            return key
+        item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", _UNDECLARED), row)
+        return replace(key, kept_as=kept_file.kind, declared=_select_shared_options(item, key))
 
     keys = reader.read_rows("results", read_existing_key)
     keys = _limit_algorithms(keys, reader)
@@ -203,6 +223,54 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
         problem=reader.problem,
         missing_keys=tuple(absent),
     )
+
+
+def _read_kept_file(row: protocol.KeptFileRow) -> _KeptFile:
+    """Parse an entry of ``kept_files``; raise ValueError if its kind is unknown."""
+    kind = row["kind"]
+    if kind not in (protocol.SUCCESSOR, protocol.PREDECESSOR, protocol.EXPORT, protocol.PUBLIC_FILE):
+        raise ValueError("unknown kind")
+    path = host_rows.require_text(row["path"])
+    return _KeptFile(path, kind, _read_digest(row["key_id"]), host_rows.read_text(row["key"]))
+
+
+def _mark_kept_certificate(
+    certificate: ObservedCertificate, kept: Mapping[tuple[str, str | None], _KeptFile]
+) -> ObservedCertificate:
+    """Return a certificate or CSR with the paths at which it is kept; ``kept`` is by path and key ID."""
+    kept_paths = []
+    for path in (certificate.source, *certificate.other_paths):
+        file = kept.get((path, certificate.key_id))
+        if file and file.kind == protocol.PUBLIC_FILE:
+            kept_paths.append(path)
+    if not kept_paths:
+        return certificate
+    return replace(certificate, kept_paths=tuple(kept_paths))
+
+
+def _select_shared_options(item: DeclaredKey, key: ObservedKey) -> DeclaredKey:
+    """Return the options of an item that also apply to ``key``, its successor or predecessor.
+
+    The item's usage and owner may have changed since that key was generated, so they never contradict it.
+    """
+    names = ["key", "mode", "archive"]
+    if key.usage is None and key.receipt is None:
+        names.append("usage")
+    if str(item.get("owner")) == key.owner:
+        names.append("owner")
+    options = {name: value for name, value in item.items() if name in names}
+    return cast(DeclaredKey, options)
+
+
+def _read_installed_certificate(row: protocol.InstalledCertificateRow) -> tuple[str, ObservedValidity]:
+    """Parse an entry of ``installed_certificates``, and return its key's reference and its validity."""
+    validity = ObservedValidity(
+        path=host_rows.require_text(row["path"]),
+        not_before=host_rows.read_text(row["not_before"]),
+        not_after=host_rows.read_text(row["not_after"]),
+        chain_not_after=host_rows.read_text(row["chain_not_after"]),
+    )
+    return host_rows.require_text(row["key"]), validity
 
 
 def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKey]) -> tuple[ObservedReceipt, ...]:
@@ -281,6 +349,7 @@ def _read_key(
     row: protocol.Row,
     certificates_by_key: Mapping[str, list[ObservedCertificate]],
     declared_by_path: Mapping[str, DeclaredKey],
+    installed_by_path: Mapping[str, ObservedValidity],
 ) -> ObservedKey:
     """Parse a host's report on one private key, and attach its certificates and its settings from the inventory."""
     path = host_rows.read_text(row.get("key")) or ""
@@ -331,6 +400,8 @@ def _read_key(
         declared=_resolve_numeric_owner(declared_by_path.get(path, _UNDECLARED), row),
         path=path,
         allows_everything=_allows_everything(row.get("token")),
+        has_hard_links=row.get("hard_links") not in (None, 1),
+        installed=installed_by_path.get(path),
     )
 
 

@@ -10,13 +10,15 @@ controller's memory nor deceive the reader of a report.
 
 from __future__ import annotations
 
+import datetime
 import functools
 import re
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
 
 #: The most characters in any text, and in a short name such as a usage.
 _MAX_TEXT_LENGTH = 8192
@@ -31,6 +33,7 @@ _ALGORITHM = re.compile(
 )
 _ALGORITHM_NAMES = frozenset([*_algorithms.BY_NAME, *_algorithms.ML_DSA.values()])
 UNKNOWN = "unknown"
+_MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
 _MODE = re.compile("[0-7]{3,5}")
 _ValueT = TypeVar("_ValueT")
 
@@ -193,3 +196,16 @@ def _parse_mode(text: str) -> int | None:
     if not _MODE.fullmatch(text):
         return None
     return int(text, 8)
+
+
+@functools.lru_cache(maxsize=4096)  # Several rules need the same timestamps of a key.
+def parse_timestamp(text: str | None) -> datetime.datetime | None:
+    """Parse a timestamp that a host sent, capped at the year 9000. Return None if it is missing or malformed."""
+    if not text:
+        return None
+    try:
+        time = times.parse(text)
+    except FormatError:
+        return None
+    # 9999-12-31 means "no expiry" (RFC 5280 section 4.1.2.5), and would overflow when a period is added.
+    return min(time, _MAX_TIME)

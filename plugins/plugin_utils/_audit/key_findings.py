@@ -15,13 +15,12 @@ import datetime
 import functools
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import EXPORT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
@@ -31,12 +30,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ObservedKey,
     ObservedVault,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
-_MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
+
 #: The policy rules that have their own kind of finding. A violation of any other rule is KL023.
 _KIND_BY_RULE = {
     "maximum_mode": finding_kinds.READABLE_BY_OTHERS,
@@ -59,6 +60,7 @@ class KeyContext:
 
     Attributes:
         vault: None if there is no vault, in which case archiving is not checked.
+        planner: Supplies the remedies that depend on what a rotation would do.
         signing_key_ids: The IDs of the archived keys with evidence that they sign.
         violations_by_key_type: A cache of the policy violations that follow from a key's usage, algorithm and
             protection.
@@ -69,6 +71,7 @@ class KeyContext:
     policy: Policy | None
     vault: ObservedVault | None
     audit_time: AuditTime
+    planner: Planner
     signing_key_ids: frozenset[str] = frozenset()
     violations_by_key_type: dict[_KeyType, tuple[Violation, ...]] = field(default_factory=dict)
     violations_by_purposes: dict[_CertificatePurposes, tuple[Violation, ...]] = field(default_factory=dict)
@@ -78,12 +81,13 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
     """Yield all audit findings for one private key at one location."""
     yield from _evaluate_file(key, usage, context)
     if key.key_id is None:
-        detail = key.error or "its public key cannot be read without a passphrase"
-        yield _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
+        if key.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
+            detail = key.error or "its public key cannot be read without a passphrase"
+            yield _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
         return
 
     if key.key_id not in context.signing_key_ids:
-        yield from _evaluate_usage(key, usage)
+        yield from _evaluate_usage(key, usage, context.vault)
     yield from _evaluate_certificates(key, usage, context)
     yield from _evaluate_archive(key, usage, context)
     yield from _evaluate_policy(key, usage, context)
@@ -103,21 +107,25 @@ class EarliestTime(NamedTuple):
 
 
 def estimate_creation_time(key: ObservedKey, vault: ObservedVault | None) -> EarliestTime | None:
-    """Estimate when a key was generated, from its certificates, the vault or its file. Return None if unknown."""
-    timestamps = []
-    for certificate in key.certificates:
-        if certificate.kind == "certificate":
-            timestamps.append((certificate.not_before, f"certificate {certificate.source}"))
+    """Estimate when a key was generated, from the vault, its certificates or its file. Return None if unknown."""
+    timestamps: list[tuple[str | None, str]] = []
     if vault and key.key_id:
         revisions = vault.records.get(key.key_id)
         if revisions:
             timestamps.append((revisions[0].created, "archive record"))
-        timestamps.append((vault.created.get(key.key_id), "signing register"))
+        if key.key_id in vault.created:
+            timestamps.append((vault.created[key.key_id], "signing register"))
+
+    # An adopted key is older than its records. A kept certificate may have been refused for its dates.
+    has_records = bool(timestamps)
+    for certificate in key.certificates:
+        if certificate.kind == "certificate" and not (has_records and kept_files.is_kept(certificate, vault)):
+            timestamps.append((certificate.not_before, f"certificate {certificate.source}"))
 
     earliest = _choose_earliest(timestamps)
     if earliest:
         return earliest
-    # A copied or restored file is newer than its key, so the file's time is the last resort.
+    # A copied, restored or rewritten file is newer than its key, so the file's time is the last resort.
     return _choose_earliest([(key.modified, "the file's last change")])
 
 
@@ -131,19 +139,6 @@ def _choose_earliest(timestamps: list[tuple[str | None, str]]) -> EarliestTime |
         if time:
             candidates.append(EarliestTime(time, source, text))
     return min(candidates, default=None)
-
-
-@functools.lru_cache(maxsize=4096)  # Several rules need the same timestamps of a key.
-def parse_timestamp(text: str | None) -> datetime.datetime | None:
-    """Parse a timestamp that a host sent, capped at the year 9000. Return None if it is missing or malformed."""
-    if not text:
-        return None
-    try:
-        time = times.parse(text)
-    except FormatError:
-        return None
-    # 9999-12-31 means "no expiry" (RFC 5280 section 4.1.2.5), and would overflow when a period is added.
-    return min(time, _MAX_TIME)
 
 
 def is_archived(key_id: str | None, vault: ObservedVault | None) -> bool | None:
@@ -201,7 +196,7 @@ def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Itera
         yield _build_finding(key, finding_kinds.WRONG_OWNER, detail, f"owner {key.owner}")
 
 
-def _evaluate_usage(key: ObservedKey, usage: Usage) -> Iterator[Finding]:
+def _evaluate_usage(key: ObservedKey, usage: Usage, vault: ObservedVault | None) -> Iterator[Finding]:
     """Check that a key has exactly one usage, and that its certificates and CSRs allow no more than that."""
     if usage.is_dual:
         yield _build_finding(key, finding_kinds.DUAL_USAGE, _explain_dual_usage(key, usage))
@@ -216,6 +211,9 @@ def _evaluate_usage(key: ObservedKey, usage: Usage) -> Iterator[Finding]:
     for certificate in key.certificates + key.remote_certificates:
         surplus = declared_usage.list_surplus_uses(certificate, usage.name)
         if not surplus:
+            continue
+        is_evidence_of_signing = usage.name in NONSIGNING and declared_usage.list_signing_uses(certificate)
+        if not is_evidence_of_signing and kept_files.is_kept(certificate, vault):
             continue
         source = certificate.source
         if certificate.host != key.host:
@@ -239,20 +237,31 @@ def _explain_dual_usage(key: ObservedKey, usage: Usage) -> str:
 
 def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Check a key's certificates against the policy, and report a key that should have a certificate but has none."""
-    issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
+    issued = []
+    for certificate in key.certificates:
+        if certificate.kind == "certificate" and not kept_files.is_kept(certificate, context.vault):
+            issued.append(certificate)
+
     if context.policy:
         for certificate in issued:
             for violation in _list_certificate_violations(context.policy, usage.name, certificate, context):
                 yield _build_violation_finding(key, violation, f"{certificate.source}: ")
 
-    is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
-    # A key that is declared without a CSR is not meant to have a certificate.
-    expects_certificate = not key.declared or "request" in key.declared
-    if not issued and not is_ssh_key and expects_certificate and not key.on_token:
+    if not issued and not key.installed and _needs_certificate(key, context.vault):
         detail = "no certificate on this host matches it."
-        if key.certificates:
+        if any(certificate.kind == "certificate" for certificate in key.certificates):
+            detail = "its only certificates on this host are backups, or were refused or rejected."
+        elif key.certificates:
             detail += " A CSR exists."
         yield _build_finding(key, finding_kinds.KEY_WITHOUT_CERTIFICATE, detail)
+
+
+def _needs_certificate(key: ObservedKey, vault: ObservedVault | None) -> bool:
+    """Return whether a key is meant to have a certificate on its host."""
+    is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
+    if is_ssh_key or key.on_token or key.kept_as or kept_files.is_predecessor(key, vault):
+        return False
+    return not key.declared or "request" in key.declared
 
 
 def _list_certificate_violations(
@@ -325,7 +334,13 @@ def _evaluate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Ite
         suffix = ""
         if earliest and "period" in violation.rule:
             suffix = f" (known since: {earliest.source})"
-        yield _build_violation_finding(key, violation, suffix=suffix)
+        finding = _build_violation_finding(key, violation, suffix=suffix)
+
+        if not violation.rule.endswith(".originator_usage_period"):
+            yield finding
+        elif not kept_files.is_predecessor(key, context.vault):  # A predecessor no longer protects new data.
+            remedy = context.planner.advise_on_age(key, usage.name)
+            yield replace(finding, remedy=remedy) if remedy else finding
 
 
 def _list_key_type_violations(

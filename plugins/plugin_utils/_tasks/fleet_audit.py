@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     all_findings,
     audit_outcome,
     gathered_facts,
+    renewal_plans,
     signing_response,
     vault_facts,
 )
@@ -212,6 +213,8 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Audit
         inventory=task.inventory,
         requesters=params["requesters"],
         hosts=frozenset([*task.hosts, "localhost"]),
+        renewal=renewal_plans.read_settings(params["renewal"], now),
+        playbook_dir=task.playbook_dir,
     )
 
 

@@ -85,6 +85,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             not_adopted.append(f"{proposal.key}: {proposal.obstacles[0]}")
         else:
             adopted.append(proposal.key)
+            # Ansible prints equal warnings once, and without their hosts.
+            warnings += [f"{task.host}: {proposal.key}: {text}" for text in proposal.warnings]
 
     result: TaskResult = {
         "changed": target.checksum != checksum,

@@ -26,6 +26,8 @@ _DEFAULT_MAX_ROWS = 5000
 _RECEIPTS_PER_ROW = 4
 #: Each certificate, CSR and authorized_keys entry can contribute a public key.
 _PUBLIC_KEYS_PER_ROW = 3
+#: A certificate is kept by its rotation, as a backup, and by its CA; its key and its CSR may be kept too.
+_KEPT_FILES_PER_ROW = 5
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -78,4 +80,6 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):
         yield name, limit
     yield "receipts", limit * _RECEIPTS_PER_ROW
+    yield "kept_files", limit * _KEPT_FILES_PER_ROW
+    yield "installed_certificates", named_key_count
     yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

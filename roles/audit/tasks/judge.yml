@@ -11,6 +11,7 @@
       {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_keys', default=[]))) }}
     requesters: >-
       {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_requester_certificate', default=''))) }}
+    renewal: "{{ __keyops_audit_renewal }}"
     policy: "{{ keyops_policy | default(omit) }}"
     vault: "{{ keyops_vault | default(omit) }}"
     recovery_groups: "{{ __keyops_audit_groups }}"

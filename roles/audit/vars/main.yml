@@ -7,6 +7,23 @@ __keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars)
 __keyops_audit_groups: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
       + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
+# Each host's settings for the playbook rotate. The issuer's secrets are not read, because an auditor may not have them.
+# hostvars lacks the play's variables. The first host's value stands for them, unless it is that host's own.
+__keyops_audit_renewal: >-
+  {%- set own = hostvars[inventory_hostname] -%}
+  {%- set play_ahead = '' if 'keyops_rotate_ahead' in own else keyops_rotate_ahead | default('') -%}
+  {%- set play_issuer = {} if 'keyops_issuer' in own else keyops_issuer | default({}) -%}
+  {%- set by_host = {} -%}
+  {%- for host in ansible_play_hosts_all -%}
+  {%- set variables = hostvars[host] -%}
+  {%- set issuer = variables.keyops_issuer | default(play_issuer) or {} -%}
+  {%- set ca = issuer.authority | default({}) -%}
+  {%- set _ = by_host.update({host: {
+        'ahead': variables.keyops_rotate_ahead | default(play_ahead) | string,
+        'has_issuer': issuer | length > 0,
+        'ca_certificate': '' if 'host' in ca else ca.certificate | default('') | string}}) -%}
+  {%- endfor -%}
+  {{ by_host }}
 # The default of keyops_audit_paths: not every host has all of them. Other paths are reported if they are missing.
 __keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
 # The inventory directory that contains the output directory, if any. Ansible skips names that begin with a dot.

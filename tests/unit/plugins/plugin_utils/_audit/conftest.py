@@ -26,6 +26,7 @@ DEFAULTS = {
     "declared": {},
     "tokens": {},
     "requesters": {},
+    "renewal": {},
     "recovery_groups": [],
     "trust_anchors": [],
     "expiring_within": "30d",

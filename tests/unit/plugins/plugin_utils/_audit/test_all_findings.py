@@ -357,7 +357,8 @@ def test_wrong_options(audit, wrong, error):
     ("days", "declared", "kind"),
     [
         ((5,), {}, "KL041"),
-        ((20,), {}, "KL042"),
+        ((11,), {}, "KL042"),
+        ((20,), {}, None),
         ((5, 400), {}, None),
         ((5, 400), {"certificate": "/etc/5.pem"}, "KL041"),
         ((5,), None, None),

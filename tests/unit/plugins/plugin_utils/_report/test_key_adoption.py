@@ -301,3 +301,26 @@ def test_check_mode_repetition_and_edits(etc):
     Path(result["file"]).write_text("mine")
     with pytest.raises(FileError):
         adopt(etc)
+
+
+def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path):
+    issue(etc / "public", *TLS).key.chmod(0o644)
+    issue(etc / "private", *TLS).key.chmod(0o640)
+    add_to_keystore(etc / "store.p12").chmod(0o644)
+    os.link(issue(etc / "linked", *TLS).certificate, tmp_path / "link")
+    for name, extensions in (("tls", TLS), ("code", ("keyUsage=digitalSignature", "extendedKeyUsage=codeSigning"))):
+        key = issue(etc / name, *extensions).key
+        existing_keys.run("openssl", "pkey", "-in", key, "-traditional", "-out", tmp_path / "traditional")
+        key.write_bytes((tmp_path / "traditional").read_bytes())
+
+    result = adopt(etc)
+
+    warnings = {}
+    for warning in result["warnings"]:
+        _host, path, text = warning.split(": ", 2)
+        warnings[Path(path).name] = text
+        assert f"# WARNING: {text}\n" in Path(result["file"]).read_text()
+    assert list(warnings) == ["code.key", "linked.key", "public.key", "store.p12"] and not result["not_adopted"]
+    assert "PKCS#8" in warnings["code.key"] and "hard links" in warnings["linked.key"]
+    assert all(word in warnings["store.p12"] for word in ("0644", "mode", "group", "refuses"))
+    assert adopt(etc)["warnings"] == result["warnings"]

@@ -1,0 +1,141 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recognize the successors and predecessors of the named keys among the keys that a search found.
+
+A name alone proves nothing. A successor has the usage mark with which it was generated. A predecessor is named after
+its own key ID, and this host has recorded that a rotation replaced it (_rotation/replaced_keys.py).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import LocatedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    PREDECESSOR,
+    SUCCESSOR,
+    KeyItem,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.inspected_tokens import TokenInspection
+
+#: With ``rotation_dir``, a new combined file waits for its first certificate in a directory with this suffix.
+_STAGING_SUFFIX = ".new"
+
+
+@dataclass(frozen=True)
+class KeptKey:
+    """A successor or predecessor (``kind``) at ``location``, and the ``item`` of the key to which it belongs."""
+
+    location: str
+    kind: str
+    facts: KeyFacts
+    item: KeyItem = field(repr=False)
+
+
+def find_in_files(
+    items: Sequence[KeyItem], found_keys: Sequence[LocatedKey], state_dir: str, problems: list[str]
+) -> Iterator[KeptKey]:
+    """Yield the successors and predecessors of the items' key files, decrypted with the item's passphrase.
+
+    Args:
+        problems: Receives a message for each damaged state file.
+    """
+    items_by_base: dict[str, KeyItem] = {}
+    items_by_staged_path: dict[str, KeyItem] = {}
+    for named in items:
+        if reference.is_token(named["key"]):
+            continue
+        paths = rotation_files.KeyPaths(
+            key=named["key"], certificate=named.get("certificate"), rotation_dir=named.get("rotation_dir")
+        )
+        items_by_base[_resolve_directory(named["key"])] = named
+        items_by_base[_resolve_directory(rotation_files.build_base_path(paths, "key"))] = named
+        if paths["rotation_dir"] and key_bundles.is_requested(paths):
+            items_by_staged_path[_build_staged_path(named["key"], paths["rotation_dir"])] = named
+
+    for found in found_keys:
+        path = found.file_info.path
+        base_path = path.rpartition(".")[0]
+        item = items_by_staged_path.get(path) or items_by_base.get(base_path)
+        if item is None or found.part is not None:
+            continue
+        facts = found.key.facts or _try_decrypting(path, item)
+        if facts is None:
+            continue
+
+        if path in items_by_staged_path:
+            kind = SUCCESSOR if facts.bound_usage else None
+        else:
+            kind = _classify(path, base_path, facts, reference.parse_path_and_name(item["key"])[0], state_dir, problems)
+        if kind:
+            yield KeptKey(path, kind, facts, item)
+
+
+def find_on_tokens(tokens: TokenInspection, state_dir: str, problems: list[str]) -> Iterator[KeptKey]:
+    """Yield the successors and predecessors of the named keys on tokens, which have their suffixes in their labels."""
+    items_by_label = {}
+    for key in tokens.named_keys:
+        if key.token and key.private_key:
+            items_by_label[key.token, key.private_key.label] = key.item
+
+    for key in tokens.other_keys:
+        if not (key.token and key.private_key and key.facts):
+            continue
+        label = key.private_key.label
+        base_label = label.rpartition(".")[0]
+        item = items_by_label.get((key.token, base_label))
+        if item is None:
+            continue
+        kind = _classify(label, base_label, key.facts, item["key"], state_dir, problems)
+        if kind:
+            yield KeptKey(key.item["key"], kind, key.facts, item)
+
+
+def _classify(
+    name: str, base_name: str, facts: KeyFacts, location: str, state_dir: str, problems: list[str]
+) -> str | None:
+    """Return whether the key with this path or label is a successor or predecessor of the key at ``location``."""
+    if name == rotation_files.build_successor_name(base_name):
+        return SUCCESSOR if facts.bound_usage else None
+    if name != rotation_files.build_predecessor_name(base_name, facts.key_id):
+        return None
+
+    try:
+        replaced_key_ids = replaced_keys.read(state_dir, location)
+    except (FileError, StateError) as error:
+        problems.append(str(error))
+        return None
+    return PREDECESSOR if facts.key_id in replaced_key_ids else None
+
+
+def _try_decrypting(path: str, item: KeyItem) -> KeyFacts | None:
+    """Return the facts of an encrypted key file if the item's passphrase decrypts it."""
+    if not item.get("passphrase"):
+        return None
+    try:
+        return key_files.read_facts(path, item["passphrase"])
+    except (FileError, KeyUnreadable):  # the search has already reported the key as unreadable
+        return None
+
+
+def _build_staged_path(path: str, rotation_dir: str) -> str:
+    """Return the path at which a new combined file waits for its first certificate."""
+    parent, name = os.path.split(os.path.normpath(path))
+    return os.path.join(os.path.realpath(rotation_dir), os.path.basename(parent) + _STAGING_SUFFIX, name)
+
+
+def _resolve_directory(path: str) -> str:
+    """Return a path as a search reports it: without symbolic links in its directory."""
+    directory, name = os.path.split(os.path.normpath(path))
+    return os.path.join(os.path.realpath(directory), name)

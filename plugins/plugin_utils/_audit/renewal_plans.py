@@ -1,0 +1,317 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Build a declared key's plan from the audit's facts, so that the audit and the playbook rotate cannot disagree.
+
+The audit has no rule of its own for when a certificate is due (_keys/due_reasons.py). A remedy names rotate only if the
+plan has a step. A whole plan is built only for a key that has a finding, so the other keys cost little.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+import stat
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys, key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import KeyPlan, NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+
+_HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str}
+_ROTATE = "Run the playbook rotate, and schedule it to run daily."
+_ROTATE_WITHOUT_ISSUER = (
+    "Run the playbook rotate, have the successor's CSR certified, and run it again. With an issuer in keyops_keys, "
+    "one run suffices."
+)
+_RENEW_MANUALLY = "Replace the certificate yourself, or set certificate, request and issuer in keyops_keys."
+_RENEW_BY_PROVISIONING = (
+    "Renew it with the playbook provision if the key has an issuer, or else yourself. A key whose URI has id= is not "
+    "replaced automatically."
+)
+
+
+@dataclass(frozen=True)
+class RenewalSettings:
+    """The variables of one host that determine what a rotation would do.
+
+    Attributes:
+        has_issuer: Whether the host has a default issuer.
+        ca_certificate: The path of that issuer's certificate on the controller, or empty.
+    """
+
+    ahead: datetime.timedelta = due_dates.DEFAULT_AHEAD
+    has_issuer: bool = False
+    ca_certificate: str = ""
+
+
+def read_settings(option: Mapping[str, Any], now: datetime.datetime) -> dict[str, RenewalSettings]:
+    """Validate the option ``renewal``, and return the settings by host.
+
+    Raises:
+        OptionError: A host's settings are invalid.
+    """
+    settings_by_host = {}
+    for host, values in option.items():
+        if not isinstance(values, Mapping) or not all(map(_is_host_option, values.items())):
+            raise OptionError(f"renewal: for {host}: give only ahead and ca_certificate as text, and has_issuer")
+
+        ahead = due_dates.DEFAULT_AHEAD
+        period = values.get("ahead")
+        if period and not times.is_period(period):
+            raise OptionError(
+                f"renewal: for {host}: ahead (keyops_rotate_ahead): specify a number followed by {times.UNITS}, for "
+                "example 30d"
+            )
+        if period:
+            ahead = times.add_period(now, period) - now
+        settings = RenewalSettings(ahead, values.get("has_issuer", False), values.get("ca_certificate", ""))
+        settings_by_host[str(host)] = settings
+    return settings_by_host
+
+
+def _is_host_option(member: tuple[str, object]) -> bool:
+    name, value = member
+    return name in _HOST_OPTIONS and isinstance(value, _HOST_OPTIONS[name])
+
+
+class Planner:
+    """The plans of the declared keys of one audit, and the remedies that follow from them."""
+
+    def __init__(
+        self,
+        keys: Iterable[ObservedKey],
+        vault: ObservedVault | None,
+        policy: Policy | None,
+        now: datetime.datetime,
+        settings_by_host: Mapping[str, RenewalSettings],
+        playbook_dir: str,
+    ) -> None:
+        """Prepare to plan any of the fleet's ``keys``."""
+        self._vault = vault
+        self._policy = policy
+        self._now = now
+        self._settings_by_host = settings_by_host
+        self._playbook_dir = playbook_dir
+        self._criteria_by_host: dict[str, Criteria] = {}
+        self._ca_expiry_by_path: dict[str, datetime.datetime | None] = {}
+        self._declared_copies: dict[str | None, list[ObservedKey]] = {}
+        for key in keys:
+            if key.declared:
+                self._declared_copies.setdefault(key.key_id, []).append(key)
+
+    def get_criteria(self, host: str) -> Criteria:
+        """Return the criteria of a scheduled rotation on a host."""
+        if host not in self._criteria_by_host:
+            self._criteria_by_host[host] = Criteria(self._now, self._get_settings(host).ahead, policy=self._policy)
+        return self._criteria_by_host[host]
+
+    def advise_on_certificate(self, key: ObservedKey, usage: str | None, installed: InstalledCertificate | None) -> str:
+        """Return the remedy for an overdue or expired certificate; ``installed`` is the one that the item names."""
+        if not _is_rotatable(key):
+            return _RENEW_BY_PROVISIONING if key.on_token else _RENEW_MANUALLY
+
+        options = self._build_options(key)
+        if options.certificate is None:
+            return _RENEW_MANUALLY
+
+        plan = self._plan(key, usage, options, installed, self.get_criteria(key.host))
+        for reason in plan.reasons:
+            if reason.is_overdue and reason.futility:
+                return f"{reason.futility}."
+        return _explain_plan(plan, options) or _RENEW_MANUALLY
+
+    def advise_on_age(self, key: ObservedKey, usage: str | None) -> str:
+        """Return the remedy for a key past its originator usage period, or "" if rotation does not manage the key."""
+        if not kept_files.is_in_use(key) or not _is_rotatable(key):
+            return ""
+
+        options = self._build_options(key)
+        key_options = replace(options, certificate=None, can_certify=False)  # so that only the key's own reasons count
+        criteria = self.get_criteria(key.host)
+        remedy = _explain_plan(self._plan(key, usage, key_options, None, criteria), options)
+        if remedy:
+            return remedy
+
+        named = replace(criteria, key_ids=frozenset([str(key.key_id)]))
+        plan = self._plan(key, usage, key_options, None, named)
+        if plan.problem:
+            return _explain_plan(plan, options)
+        return (
+            "It is older than its records show, so it is not due by itself. Replace it with the playbook rotate and "
+            f"-e keyops_rotate_key_ids={key.key_id}"
+        )
+
+    def get_certificate_path(self, key: ObservedKey) -> str | None:
+        """Return the path of the certificate that a rotation would renew, or None."""
+        if key.installed:
+            return key.installed.path
+        item = key.declared
+        if item.get("certificate"):
+            return str(item["certificate"])
+        if self._can_certify(key):
+            return _find_default_certificate_path(item)
+        return None
+
+    def _get_settings(self, host: str) -> RenewalSettings:
+        return self._settings_by_host.get(host) or RenewalSettings()
+
+    def _can_certify(self, key: ObservedKey) -> bool:
+        """Return whether the key's item has a CSR and an issuer."""
+        request = key.declared.get("request")
+        has_issuer = key.declared.get("issuer", self._get_settings(key.host).has_issuer)
+        return bool(has_issuer) and isinstance(request, Mapping) and bool(request.get("path"))
+
+    def _build_options(self, key: ObservedKey) -> KeyOptions:
+        can_certify = self._can_certify(key)
+        return KeyOptions(
+            key=key.path,
+            algorithm=key.declared.get("algorithm"),
+            certificate=self.get_certificate_path(key),
+            can_certify=can_certify,
+            issuer_not_after=self._find_issuer_expiry(key) if can_certify else None,
+            reuse_key=_is_enabled(key.declared.get("reuse_key")),
+            split_shared=_is_enabled(key.declared.get("split_shared")),
+        )
+
+    def _find_issuer_expiry(self, key: ObservedKey) -> datetime.datetime | None:
+        """Return the earliest expiry in the chain of the key's issuer, if that is a CA on the controller."""
+        path = self._get_settings(key.host).ca_certificate
+        if "issuer" in key.declared:
+            path = _get_ca_certificate_path(key.declared["issuer"])
+        if not path:
+            return None
+
+        if path not in self._ca_expiry_by_path:
+            full_path = os.path.join(self._playbook_dir, os.path.expanduser(path))
+            self._ca_expiry_by_path[path] = _read_ca_expiry(full_path)
+        return self._ca_expiry_by_path[path]
+
+    def _plan(
+        self,
+        key: ObservedKey,
+        usage: str | None,
+        options: KeyOptions,
+        certificate: InstalledCertificate | None,
+        criteria: Criteria,
+    ) -> KeyPlan:
+        host = HostFacts(
+            key_id=key.key_id,
+            algorithm=key.algorithm,
+            usage=usage,
+            file_time=parse_timestamp(key.modified),
+            certificate=certificate,
+            obstacle=_find_obstacle(key),
+        )
+        return key_plans.plan_key(options, host, self._build_vault_facts(key), criteria)
+
+    def _build_vault_facts(self, key: ObservedKey) -> VaultFacts:
+        if self._vault is None:
+            return VaultFacts()
+
+        using_hosts = set()
+        former_hosts = set()
+        for copy in self._declared_copies.get(key.key_id, ()):
+            if kept_files.is_in_use(copy):
+                using_hosts.add(copy.host)
+            elif kept_files.is_predecessor(copy, self._vault):
+                former_hosts.add(copy.host)
+        return VaultFacts(
+            generated=_find_first_record_time(key, self._vault),
+            banned=self._now if key.key_id in self._vault.banned else None,
+            using_hosts=tuple(sorted(using_hosts - {key.host})),
+            former_hosts=tuple(sorted(former_hosts - {key.host})),
+        )
+
+
+def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
+    """Return what the operator must do so that the key is renewed, or "" if the plan has nothing to do."""
+    if plan.problem:
+        return f"{plan.problem}."
+    if plan.step is NextStep.NONE:
+        return ""
+    if options.certificate and not options.can_certify:
+        return _ROTATE_WITHOUT_ISSUER
+    return _ROTATE
+
+
+def _is_rotatable(key: ObservedKey) -> bool:
+    """Return whether a rotation does not skip this key's item."""
+    if not key.on_token:  # Selecting an item also validates it, which would double the cost of a finding.
+        return key.declared.get("state") != "absent"
+
+    without_issuer = key.declared.copy()
+    without_issuer.pop("issuer", None)
+    try:
+        return bool(declared_keys.select([without_issuer], "key_rotation", None, False, lambda _warning: None))
+    except OptionError:  # the roles report it; here it must not stop the audit of all hosts
+        return False
+
+
+def _is_enabled(value: object) -> bool:
+    """Return a Boolean option of an item, which may be spelled as text."""
+    return str(value).lower() in ("true", "yes", "on", "y", "t", "1")
+
+
+def _find_obstacle(key: ObservedKey) -> str | None:
+    """Return why the host would refuse to switch this key file, as far as its mode and links show."""
+    if key.mode is not None and key.mode & stat.S_IROTH and not key.declared.get("mode"):
+        return f"{key.path}: {key_file_warnings.explain_public_mode(key.mode)}"
+    if key.has_hard_links:
+        return f"{key.path}: {key_file_warnings.explain_hard_links()}"
+    return None
+
+
+def _find_first_record_time(key: ObservedKey, vault: ObservedVault) -> datetime.datetime | None:
+    """Return the time of the key's first record, among those that a rotation trusts (_keys/key_records.py)."""
+    key_id = str(key.key_id)
+    sealed_key = key.receipt.sealed_key if key.receipt else None
+    texts = [vault.created.get(key_id)]
+    for revision in vault.records.get(key_id, ()):
+        if revision.host == key.host and revision.sealed_key == sealed_key:
+            texts.append(revision.created)
+
+    recorded_times = [parse_timestamp(text) for text in texts]
+    return min(filter(None, recorded_times), default=None)
+
+
+def _find_default_certificate_path(item: DeclaredKey) -> str | None:
+    try:
+        return issuers.get_certificate_path(item)
+    except OptionError:  # the roles report it; here it must not stop the audit of all hosts
+        return None
+
+
+def _get_ca_certificate_path(issuer: object) -> str:
+    """Return the path of an unvalidated issuer's certificate if it is a CA on the controller, or else ""."""
+    settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
+    if not isinstance(settings, Mapping) or "host" in settings:
+        return ""
+    return str(settings.get("certificate") or "")
+
+
+def _read_ca_expiry(path: str) -> datetime.datetime | None:
+    """Return the earliest expiry in a CA's certificate file, or None if it cannot be read."""
+    try:
+        return CertificateAuthority(safe_files.read_file(path, follow_links=True), ()).not_after
+    except KeyopsError:  # an auditor may lack the CA's files; the finding is the same, and rotate names the cause
+        return None
