@@ -187,6 +187,7 @@ SAFE = {
     },
     "plugin_utils/_letters/outbox.py": {"Outbox.write": "letters and replies"},
     "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
+    "plugin_utils/_log/event_index.py": {"store": STATE},
     "plugin_utils/_log/known_heads.py": {"_remove": STATE},
     "plugin_utils/_report/audit_files.py": {"write_files": OWN_NAME},
     "plugin_utils/_tasks/key_adoption.py": {"run": OWN_NAME},

@@ -33,7 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import (
     approval_statement,
     decision_statement,
-    event_statement,
     request_statement,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
@@ -46,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
@@ -60,6 +60,9 @@ _DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER_PREFIX = "drill-"
 _LETTER_PREFIXES = ("requests/letter/", "requests/mailbox/")
 _SIGNED_PREFIX = b'{"payload":'
+
+#: JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
+_EVENT_PREFIXES = (_SIGNED_PREFIX, *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
 _PAGE_SIZE = 200
 
 
@@ -80,23 +83,29 @@ class Activity:
     invalid: list[str]
 
 
-def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
-    """Read the log events that the status report needs, and possibly others. If key IDs are given, read all events.
+def read_events(vault: Vault) -> list[Event]:
+    """Return the log events that the status report needs.
 
-    The report needs those about recoveries, votes that were carried out, and copies of the archive for escrow agencies,
-    and those with evidence that an archived encryption key is used to sign.
+    These are the events about recoveries, votes that were carried out, and copies of the archive for escrow agencies,
+    and the alarms, some of which have evidence that an archived encryption key is used to sign.
     """
-    return list(event_statement.parse_all(_walk_event_contents(vault, include_all=bool(key_ids))))
+    events, _index = read_events_and_index(vault)
+    return events
 
 
-def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
-    """Yield the bytes of all log events, or only of those that the status report may need."""
-    # JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
-    action_prefixes = [f'{{"action":"{action}"'.encode() for action in ACTIONS]
-    prefixes = (_SIGNED_PREFIX, *action_prefixes)
-    for _path, content in paging.walk_objects(vault, "events/", _PAGE_SIZE):
-        if include_all or content.startswith(prefixes) or alarms.may_be_alarm(content):
-            yield content
+def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
+    """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
+    selection = event_index.Selection(" ".join([*ACTIONS, "alarm"]), _may_be_needed, _is_needed)
+    return event_index.read_selected(vault, selection)
+
+
+def _may_be_needed(content: bytes) -> bool:
+    """Return whether the status report may need the log event with these bytes, without parsing it."""
+    return content.startswith(_EVENT_PREFIXES) or alarms.may_be_alarm(content)
+
+
+def _is_needed(event: Event) -> bool:
+    return event.action in ACTIONS or event.outcome == "alarm"
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:

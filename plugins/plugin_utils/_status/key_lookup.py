@@ -12,17 +12,20 @@ import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     CertificateRow,
     HistoryRow,
     KeyRow,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.status_data import list_causes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 try:
@@ -32,6 +35,8 @@ except ImportError as error:
 
 #: The minimum number of digits in a key ID prefix. A shorter prefix would match many keys by chance.
 _MIN_PREFIX_LENGTH = 6
+
+_EVENTS_PER_BATCH = 200
 #: What may surround pasted hexadecimal digits: openssl's label, separators, and Windows' invisible direction marks.
 _DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f.-]")
 
@@ -193,6 +198,14 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
         row["holders"] = [agent.name for agent in best.holders]
         row["proven"] = [agent.name for agent in best.proven]
     return row
+
+
+def read_histories(vault: Vault, key_ids: Collection[str]) -> dict[str, list[HistoryRow]]:
+    """Return the result of ``list_histories`` for the whole event log, which is read only if there are key IDs."""
+    if not key_ids:
+        return {}
+    objects = paging.walk_objects(vault, paths.EVENTS, _EVENTS_PER_BATCH)
+    return list_histories(key_ids, event_statement.parse_all(content for _path, content in objects))
 
 
 def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[HistoryRow]]:

@@ -10,14 +10,13 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import archive_status as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, key_lookup, screen, status_data
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
@@ -46,16 +45,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
                 "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
             )
         matches = key_lookup.find_keys(survey, find) if find else []
-        events = activity.read_events(task.vault, [match.key.key_id for match in matches])
+        events, index = activity.read_events_and_index(task.vault)
+        histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
         status = status_data.read_status(task.vault, survey, events, hosts, task.inventory)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     task.log.remember_head(event_log.read_head(task.vault))
+    _store_index(task, index)
 
     alarms = {}
     if matches or dest:
         alarms = status_data.read_alarms(task.vault, survey, events)
-    rows = _describe_matches(matches, survey, hosts, events, alarms)
+    rows = _describe_matches(matches, survey, hosts, histories, alarms)
 
     if dest:
         key_rows: Sequence[protocol.KeyRow] = rows
@@ -73,19 +74,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
+def _store_index(task: ControllerTask[protocol.Options], index: event_index.EventIndex) -> None:
+    """Keep the index of the event log on the controller, except in check mode. A failure causes only a warning."""
+    if task.check_mode:
+        return
+    try:
+        event_index.store(task.vault, index)
+    except StateError as error:
+        task.warn(str(error))
+
+
 def _describe_matches(
     matches: Sequence[Recoverability],
     survey: Survey,
     hosts: frozenset[str],
-    events: Sequence[Event],
+    histories: Mapping[str, list[protocol.HistoryRow]],
     alarms: Mapping[str, str],
 ) -> list[protocol.Row]:
     """Describe each archived key that a search found for the task's ``results``, with its certificates and log events.
 
     ``alarms`` has, by key ID, any evidence that the key signs.
     """
-    key_ids = [match.key.key_id for match in matches]
-    histories = key_lookup.list_histories(key_ids, events)
 
     rows = []
     for match in matches:

@@ -44,3 +44,22 @@ class MemoryVault(Vault):
         for path in paths:
             if self._objects.pop(path, None) is not None:
                 self._condemned.add(path)
+
+
+class CountingVault(MemoryVault):
+    """A vault that counts, in ``requested``, the objects that callers ask for and the names that it lists."""
+
+    requested = 0
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        self.requested += len(paths)
+        return super()._exists(paths)
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        self.requested += len(paths)
+        return super()._read(paths)
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        names = super()._list(prefix, after, limit)
+        self.requested += len(names)
+        return names
