@@ -15,8 +15,9 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -47,6 +48,9 @@ _NOT_DECRYPTED_REMEDY = (
     "The passphrase that is given for it does not decrypt it: correct that, or move the file to another directory."
 )
 _DIRECTORY_REMEDY = "Archive as root (become: true), or move the key to a directory of its own."
+#: The name that a rotation gives to an old file.
+_OLD_FILE_NAME = re.compile(r"\.([0-9a-f]{16})\Z")
+
 #: The message for a search path that is not a directory.
 NOT_A_DIRECTORY = "is not a directory on this host"
 
@@ -79,6 +83,7 @@ def search(
     max_files: int = MAX_FILES,
     skipped: frozenset[str] = frozenset(),
     find_passphrases: Callable[[str], Sequence[str]] | None = None,
+    public_keys: Collection[bytes] = (),
 ) -> Findings:
     """Search every regular file in the directories for certificates and CSRs, each directory and file once.
 
@@ -91,6 +96,7 @@ def search(
         max_files: The limit for all directories together.
         skipped: The paths, with resolved directories, of files that the caller reads itself.
         find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path with resolved directories.
+        public_keys: The DER public keys of interest, if known. Old certificates of other keys may then be omitted.
 
     Raises:
         OptionError: One of ``directories`` is not a directory, or cannot be searched completely.
@@ -106,7 +112,7 @@ def search(
         return os.path.join(directory, name) in skipped
 
     own = {os.path.realpath(directory) for directory in key_directories}
-    collector = _Collector(own, known_pkcs12_digests, find_passphrases)
+    collector = _Collector(own, known_pkcs12_digests, find_passphrases, public_keys)
     named = {os.path.realpath(directory) for directory in existing}
     limits = directory_walk.Limits(max_files=max_files, max_files_message=f"there are more than {max_files} files")
     walk = directory_walk.Walk(
@@ -143,7 +149,11 @@ class _Collector:
     """Collects the certificates and problems of one search."""
 
     def __init__(
-        self, own: Iterable[str], opened: frozenset[str], find_passphrases: Callable[[str], Sequence[str]] | None
+        self,
+        own: Iterable[str],
+        opened: frozenset[str],
+        find_passphrases: Callable[[str], Sequence[str]] | None,
+        public_keys: Collection[bytes],
     ) -> None:
         """Start an empty collection of the certificates and problems that a directory search finds.
 
@@ -151,8 +161,11 @@ class _Collector:
             own: The real paths of the directories that contain the private keys.
             opened: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
             find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path.
+            public_keys: The DER public keys of interest; empty if all are.
         """
         self._find_passphrases = find_passphrases
+        self._public_keys = public_keys
+        self._old_certificates: Any = None
         self.key_directories = frozenset(own)
         self._known_digests = opened
         self._certificates: list[CertificateFacts] = []
@@ -178,6 +191,11 @@ class _Collector:
         if file.is_truncated and not embedded.may_contain_certificates(file.content):
             return  # a large file of another type
 
+        unrelated = self._read_unrelated(file)
+        if unrelated:
+            self._der_by_directory.setdefault(file.directory, []).extend(unrelated)
+            return
+
         source = format_path(file.path)
         problems = []
         if file.is_truncated:
@@ -189,6 +207,20 @@ class _Collector:
         in_directory = self._der_by_directory.setdefault(file.directory, [])
         in_directory.extend(facts.der for facts in certificates)
         self.report(problems, file.directory, REPAIR_REMEDY if pieces else None)
+
+    def _read_unrelated(self, file: directory_walk.File) -> list[bytes]:
+        """Return the DER in a file if it only has a replaced key's certificates or CSRs; otherwise an empty list."""
+        old_name = _OLD_FILE_NAME.search(file.path)
+        if not old_name or not self._public_keys or file.is_truncated:
+            return []
+
+        if self._old_certificates is None:
+            # Imported lazily: only a directory in which keys were rotated needs it.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import old_certificates
+
+            self._old_certificates = old_certificates.OldCertificates(self._public_keys)
+        unrelated: list[bytes] = self._old_certificates.read_unrelated(old_name[1], file.content)
+        return unrelated
 
     def report_skipped(self, end: directory_walk.DirectorySummary) -> None:
         """Report the symbolic links and mount points in a directory that were not followed."""

@@ -117,6 +117,7 @@ def gather(
         exported=exported,
         known_pkcs12_digests=findings.opened,
         find_passphrases=find_passphrases,
+        public_keys={subject.facts.public_key for subject in subjects},
     )
 
     ssh_keys = ssh.collect(ssh_paths, directories)
