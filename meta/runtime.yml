@@ -37,6 +37,7 @@ action_groups:
     - acme_revocation
     - signed_certificates
     - revoked_certificates
+    - rotated_keys
     - vault_certificates
     - vault_revocation
     - key_certificate

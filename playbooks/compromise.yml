@@ -49,33 +49,39 @@
         __keyops_revocation_reason: keyCompromise
       when: keyops_revoke_first | default(false) | bool
 
-- name: Find and replace the copies
+- name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   ignore_unreachable: true
   vars:
     __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
   tasks:
-    - name: Process the trusted hosts
+    - name: Search the trusted hosts
+      ansible.builtin.import_tasks: tasks/find_copies.yml
       when: inventory_hostname in hostvars.localhost.__keyops_compromise.fleet
-      block:
-        - name: Find the copies
-          ansible.builtin.import_tasks: tasks/find_copies.yml
 
-        # An interrupted rotation has left the stolen key under the name of a predecessor, and must be finished.
-        - name: Note which keys to rotate
-          ansible.builtin.set_fact:
-            __keyops_affected: >-
-              {{ __keyops_declared | select('in', __keyops_paths)
-                 | union(__keyops_declared | zip(__keyops_stems) | selectattr('1', 'in', __keyops_paths | join(' ')) | map('first')) }}
-          vars:
-            __keyops_declared: "{{ keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation') | map(attribute='key') | list }}"
-            __keyops_stems: "{{ __keyops_declared | map('basename') | product(['.']) | map('join') | list }}"
-            __keyops_paths: "{{ __keyops_copies.results | selectattr('key_id') | map(attribute='key') | list }}"
+# A replacement is generated after the ban, and a banned key is never restored.
+- name: Ban the keys that only a host knows
+  hosts: localhost
+  connection: local
+  gather_facts: false
+  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  tasks:
+    - name: Ban
+      ansible.builtin.import_tasks: tasks/compromise_step.yml
+      vars:
+        __keyops_step: search
 
-        - name: Replace them
-          ansible.builtin.include_tasks: tasks/replace_copies.yml
-          when: __keyops_affected | length > 0
+- name: Replace the copies
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  gather_facts: false
+  ignore_unreachable: true
+  vars:
+    __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
+  tasks:
+    - name: Replace them
+      ansible.builtin.include_tasks: tasks/replace_copies.yml
+      when: inventory_hostname in hostvars.localhost.__keyops_compromise.affected_hosts
 
 - name: Revoke and report
   hosts: localhost

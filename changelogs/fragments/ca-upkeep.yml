@@ -5,7 +5,7 @@ minor_changes:
     Publishing the CRL remains up to you.
   - >-
     provision, rotate - check a CA's key, certificate and records, the issuer's task files, the ACME account key and the policy's validity limit
-    before a key is generated or a certificate ordered. ``issuer.authority.host`` must be a host of the inventory.
+    before a key is generated or a certificate ordered.
   - >-
     signed_certificates - an issuance no longer reads all revocations of the CA. Existing records are indexed once, in the file ``revoked.index``.
   - >-

@@ -20,7 +20,7 @@
       {{ dict(__keyops_fleet | zip(__keyops_fleet | map('extract', hostvars) | map(attribute='__keyops_copies', default={})))
          if __keyops_step != 'ban' else omit }}
     revoked: "{{ __keyops_revoked | default([]) }}"
-    revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step != 'ban' else [] }}"
+    revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step in ['revoke', 'report'] else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
   vars:
     # The rotation may replace the certificate's file, so the later steps use what the first has stored in the vault.

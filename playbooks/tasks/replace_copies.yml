@@ -3,39 +3,21 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Replace the keys
-  vars:
-    keyops_rotate_only: "{{ __keyops_affected }}"
-    __keyops_items: "{{ keyops_keys | selectattr('key', 'in', __keyops_affected) | list }}"
   block:
-    # A banned key is due for rotation. A key that only this host knows is selected by its key ID.
+    # The role considers only the keys in __keyops_stolen, and removes those that are recoverable once they are replaced.
     - name: Rotate them
       ansible.builtin.include_role:
         name: keyops.lifecycle.rotate
+        rolespec_validate: false  # the module validates the variables that it uses
       vars:
-        keyops_rotate_key_ids: "{{ __keyops_copies.results | rejectattr('found') | map(attribute='key_id') | select | list }}"
+        __keyops_own_play: true
+        keyops_rotate_only: []
+        keyops_rotate_key_ids: []
 
-    - name: Find their predecessors
-      keyops.lifecycle.key_rotation_info:
-        keys: "{{ __keyops_items | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
-        ahead: 0d
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: __keyops_rotated
-
-    - name: Remove the stolen decryption keys that the current agents can recover, or that may be lost
-      keyops.lifecycle.private_key:
-        keys: "{{ __keyops_removable }}"
-        recovery_groups: "{{ keyops_recovery_groups | default([]) }}"
-        vault: "{{ keyops_vault }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      vars:
-        __keyops_options: "{{ __keyops_items | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
-        __keyops_waived: >-
-          {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_options, __keyops_stolen)
-             | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived') }}
-        __keyops_removable: >-
-          {{ __keyops_rotated.results | keyops.lifecycle.retired_keys(__keyops_options, hostvars.localhost.__keyops_compromise.recoverable)
-             | union(__keyops_waived) }}
-      when: __keyops_removable | length > 0
+    - name: Fail if the host has become unreachable
+      ansible.builtin.fail:
+        msg: "{{ keyops_rotation.msg }}"
+      when: keyops_rotation is unreachable
   rescue:
     - name: Record the failure for the report
       ansible.builtin.set_fact:

@@ -5,3 +5,6 @@
 - name: Rotate
   ansible.builtin.import_role:
     name: keyops.lifecycle.rotate
+    rolespec_validate: false  # it would cost a task per host; the module validates the variables that it uses
+  vars:
+    __keyops_own_play: true

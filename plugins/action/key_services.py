@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
 
 
 class ActionModule(LifecycleAction):
     """Update copies of certificates, and report which services must reload their keys."""
 
     argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    accepts_missing_vault = True

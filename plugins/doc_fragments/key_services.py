@@ -48,4 +48,43 @@ options:
         type: list
         elements: str
         default: []
+      verify:
+        description: >-
+          How the host checks that the services use the key after they were notified. Set O(keys[].verify.port) or
+          O(keys[].verify.command).
+        type: dict
+        version_added: 1.1.0
+        suboptions:
+          port:
+            description: The TCP port on which the service must present the key's certificate in a TLS handshake.
+            type: int
+          address:
+            description: The address to connect to. The default is the loopback address.
+            type: str
+          server_name:
+            description: The name to ask for (SNI). The default is the first DNS name of the certificate.
+            type: str
+          command:
+            description: >-
+              A program and its arguments, which must exit with status 0. It gets the paths of the key and the
+              certificate in the environment variables C(KEYOPS_KEY) and C(KEYOPS_CERTIFICATE).
+            type: list
+            elements: str
+          timeout:
+            description: For how many seconds the check is repeated until it succeeds.
+            type: int
+            default: 30
+      usage:
+        description: The key's usage, if none is stored in the key. Only a signing key is restored.
+        type: str
+        choices: [signature, certificate_signing, authentication, key_transport, key_agreement]
+        version_added: 1.1.0
+      request:
+        description: Absolute path of the CSR, which is restored together with the key.
+        type: path
+        version_added: 1.1.0
+      rotation_dir:
+        description: The directory that has the key's predecessor, as in M(keyops.lifecycle.key_rotation).
+        type: path
+        version_added: 1.1.0
 """

@@ -45,13 +45,13 @@ _value:
   elements: dict
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import required_archives
 
 
 def must_archive(
@@ -65,33 +65,10 @@ def must_archive(
     Raises:
         AnsibleFilterError: The policy or an entry is invalid.
     """
-    # Imported here: Ansible loads all filters together, and the policy code would add about 50 ms to every run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
-
     try:
-        rules = policy_loading.load_policy(policy).rules
-    except PolicyError as error:
-        raise AnsibleFilterError(f"must_archive: {error}") from error
-    required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
-    try:
-        typed.require_keys(keys)
-        normalized_keys = [typed.normalize_declared_key(item) for item in keys]
+        return required_archives.list_required(keys, policy, recovery_groups)
     except OptionError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
-
-    selected = []
-    for item, key in zip(keys, normalized_keys):
-        if key.get("usage") not in required or key.get("state", "present") != "present":
-            continue
-        if not (recovery_groups and typed.is_archived(key)):
-            selected.append(item)
-    return selected
-
-
-def _requires_archiving(rules: Mapping[str, Any]) -> bool:
-    """Return whether the policy rules for one key usage include an enforced rule ``archive: required``."""
-    rule = rules.get("archive")
-    return rule is not None and rule.enforced and rule.value == "required"
 
 
 class FilterModule:

@@ -49,10 +49,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-
-#: The options of a key that also apply to its old keys.
-_INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_removal_item
 
 
 def retired_keys(
@@ -77,49 +74,8 @@ def retired_keys(
             else:
                 is_chosen = old["key_id"] in key_ids and row["state"] == "current"
             if is_chosen:
-                removed.append(_build_removal_item(old, items.get(row["key"], {"key": row["key"]})))
+                removed.append(build_removal_item(old, items.get(row["key"], {"key": row["key"]})))
     return removed
-
-
-def _build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
-    """Return the ``state: absent`` entry with which the module private_key deletes an old key after a rotation.
-
-    ``old`` describes the old key. ``item`` is the current key's inventory entry, whose passphrase, PIN and usage apply.
-    """
-    removed = {"key": old["key"], "state": "absent"}
-    for name in _INHERITED:
-        if item.get(name) is not None:
-            removed[name] = item[name]
-    if old.get("expendable"):
-        removed["destroy_unarchived"] = True
-    if item.get("certificate") == item["key"]:
-        removed["certificate"] = old["key"]
-    if certificates := _list_evidence(old, item):
-        removed["certificates"] = certificates
-    return removed
-
-
-def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
-    """Return the paths at which certificates and CSRs of an old key may be stored after a key rotation.
-
-    These files show how the key was used, which is checked before it is deleted. ``old`` has the old key's location and
-    ID. ``item`` is the current key's inventory entry, from whose paths the result is derived.
-    """
-    request = item.get("request")
-    files: rotation_files.RotationPaths = {
-        "key": item["key"],
-        "certificate": item.get("certificate"),
-        "request": request.get("path") if isinstance(request, Mapping) else request,
-        "rotation_dir": item.get("rotation_dir"),
-    }
-    key_id = old.get("key_id") or ""
-    if key_id and key_id[:16] in old["key"]:
-        return rotation_files.list_old_public_files(files, key_id)
-    public = rotation_files.list_public_file_options(files)
-    if old["key"].endswith(".next"):
-        return [rotation_files.build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
-    paths = [rotation_files.get_path(files, option) for option in public]
-    return [*paths, *item.get("certificates", ())]
 
 
 class FilterModule:

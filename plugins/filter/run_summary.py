@@ -58,6 +58,8 @@ from dataclasses import dataclass
 from typing import Any
 
 _SHOWN = 10
+#: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
+_CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
 
 
 @dataclass(frozen=True)
@@ -165,30 +167,46 @@ def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
     return own | waiting.intersection(variables.get("__keyops_certified", ()))
 
 
-def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Outcome]:
+def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     """Yield what happened to each of a host's keys during key rotation and certificate renewal, for the run summary."""
-    yield from _read_failure(variables, "keyops_rotation")
-    certified = _find_certified(variables, "__keyops_prepared_keys")
-    switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
-    removed = {row["key"] for row in _list_rows(variables, "__keyops_removed") if row["changed"]}
-    for row in _list_rows(variables, "keyops_rotation"):
-        yield from (_Outcome(old, "removed") for old in row["old"] if old["key"] in removed)
-        after = switched.get(row["key"], {})
-        if row["state"] == "current":
-            continue
-        if row["state"] == "missing":
-            yield _Outcome(row, "MISSING", True)
-        elif row["state"] == "shared":
-            yield _Outcome(row, "NOT rotated (other hosts share it)", True)
-        elif row["state"] == "renew":
-            done = check_mode or row["key"] in certified
-            yield _Outcome(row, "renewed" if done else "NOT renewed", not done)
-        elif after.get("changed"):
-            yield _Outcome(after, "rotated")
-        elif check_mode and row["state"] == "due":
-            yield _Outcome(row, "given a successor")
-        else:
-            yield _Outcome(row, f"NOT rotated ({after.get('problem') or 'see above'})", True)
+    result = variables.get("keyops_rotation", {})
+    outcomes = result.get("outcomes")
+    if outcomes is None:
+        yield from _read_failure(variables, "keyops_rotation")
+        return
+
+    yield from (_Outcome(old, "removed") for old in result["removed"])
+    rows = {row["key"]: row for row in result["results"]}
+    for key in {**rows, **outcomes}:
+        row = rows.get(key, {"key": key, "state": None})
+        outcome = outcomes.get(key, {})
+        if outcome.get("outcome") == "rotated":
+            yield _Outcome({"key": key, "key_id": outcome["key_id"] or row.get("key_id")}, "rotated")
+        elif outcome.get("outcome") == "renewed":
+            yield _Outcome(row, "renewed")
+        elif outcome.get("outcome") != "delivered":
+            problem = _describe_unrotated(row, outcome)
+            if problem:
+                yield _Outcome(row, problem, True)
+
+
+def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> str | None:
+    """Return why a key needs attention after a rotation that has not replaced it, or None if it needs none."""
+    if row["state"] == "missing":
+        return "MISSING"
+    if row["state"] == "current" and not outcome:
+        return None
+
+    cause = "see above"
+    if row["state"] == "shared":
+        cause = "other hosts share it"
+    elif outcome.get("error"):
+        cause = outcome["error"]["class"]
+    elif outcome.get("outcome") in _CAUSES:
+        cause = _CAUSES[outcome["outcome"]]
+    if row["state"] in ("current", None):
+        return f"FAILED ({cause})"
+    return f"NOT {'renewed' if row['state'] == 'renew' else 'rotated'} ({cause})"
 
 
 def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:

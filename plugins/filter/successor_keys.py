@@ -52,18 +52,10 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
-    RotationPaths,
-    build_base_path,
-    build_successor_name,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_successor_item
 
 #: The states of a key whose successor must be generated, must be certified, or is ready.
 _STATES_WITH_SUCCESSOR = ("due", "waiting", "ready")
-#: The options that a successor does not inherit.
-_NOT_INHERITED = ("regenerate", "certificate", "certificates")
 
 
 def successor_keys(
@@ -83,33 +75,8 @@ def successor_keys(
     successors = []
     for row in rows:
         if row["state"] in _STATES_WITH_SUCCESSOR and row["key"] in declared:
-            successors.append(_build_successor_item(declared[row["key"]], row, certificates.get(row["key"])))
+            successors.append(build_successor_item(declared[row["key"]], row, certificates.get(row["key"])))
     return successors
-
-
-def _build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
-    """Return the inventory entry for the new key of a rotation, with its own key, CSR and certificate paths.
-
-    Args:
-        item: The inventory entry of the current key, whose other options are copied.
-        row: The current key's result from the module key_rotation_info.
-        certificate: The path of the current key's certificate, if it has one.
-    """
-    successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
-    successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
-    files = RotationPaths(
-        key=item["key"],
-        certificate=certificate,
-        request=item.get("request", {}).get("path"),
-        rotation_dir=item.get("rotation_dir"),
-    )
-    if "request" in item:
-        successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
-    if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
-        successor["sealed"] = False  # it gets its label later
-    if certificate:
-        successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
-    return successor
 
 
 class FilterModule:

@@ -344,6 +344,19 @@ SERVED_KEYS: ArgumentSpec = {
             "fullchain": {"type": "path"},
             "reload": {"type": "list", "elements": "str", "default": []},
             "restart": {"type": "list", "elements": "str", "default": []},
+            "verify": {
+                "type": "dict",
+                "options": {
+                    "port": {"type": "int"},
+                    "address": {"type": "str"},
+                    "server_name": {"type": "str"},
+                    "command": {"type": "list", "elements": "str"},
+                    "timeout": {"type": "int", "default": 30},
+                },
+            },
+            "usage": {"type": "str", "choices": USAGES},
+            "request": {"type": "path"},
+            "rotation_dir": {"type": "path"},
         },
     },
 }
@@ -372,6 +385,7 @@ INSPECTED_KEYS: ArgumentSpec = {
             "usage": {"type": "str", "choices": USAGES},
             "certificate": {"type": "path"},
             "certificates": {"type": "list", "elements": "path", "default": []},
+            "rotation_dir": {"type": "path"},
         },
     },
 }
@@ -497,6 +511,7 @@ DECLARED_KEYS: ArgumentSpec = {
     "keys": {"type": "list", "elements": "dict", "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
     "notifies": {"type": "bool", "default": False},
+    "ahead": {"type": "str", "default": "30d"},
 }
 
 

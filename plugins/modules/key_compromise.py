@@ -92,6 +92,12 @@ fleet:
   returned: success
   type: list
   elements: str
+affected_hosts:
+  description: The hosts in O(found) that have a stolen key, or on which a rotation has replaced one.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 to_revoke:
   description: The certificates to submit to their issuers for revocation, in PEM format.
   returned: success

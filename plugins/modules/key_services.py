@@ -12,8 +12,10 @@ module: key_services
 short_description: Update copies of certificates, and report which services must reload their keys
 version_added: 1.0.0
 description:
-  - A key becomes pending when it or its certificate changes, by any means, and remains pending until a task lists its
-    version in O(notified). It is never pending while its certificate is missing or belongs to another key.
+  - A key becomes pending when it or its certificate changes, by any means. It remains pending until its services are
+    observed with it, or a task lists its version in O(notified). It is never pending while its certificate is missing
+    or belongs to another key.
+  - If a key's files have a problem, the other keys are processed before the task fails.
   - A key that this module sees for the first time is pending if this collection installed its certificate.
   - The module does not reload services. Use the role P(keyops.lifecycle.services#role) for that.
 options:
@@ -27,7 +29,15 @@ options:
     type: list
     elements: str
     default: []
+  observed:
+    description:
+      - Internal. What the role P(keyops.lifecycle.services#role) has observed while it notified the services.
+      - With it, the module runs O(keys[].verify), and restores a key or certificate that the services have rejected,
+        unless O(vault) shows that it is banned or revoked.
+    type: dict
+    version_added: 1.1.0
 extends_documentation_fragment:
+  - keyops.lifecycle.vault
   - keyops.lifecycle.key_services
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -76,6 +86,17 @@ results:
       description: Key ID of the key that the services last loaded. V(null) for a new key with its first certificate.
       type: str
       returned: always
+    error:
+      description: The C(class) and C(message) of the problem with the key's files, or V(null).
+      type: dict
+      returned: always
+      version_added: 1.1.0
+services:
+  description: The distinct services of the pending keys.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -87,10 +108,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
 ARGUMENT_SPEC = {
+    **_options.VAULT,
     **_options.STATE_DIR,
     **_options.SERVED_KEYS,
     "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "notified": {"type": "list", "elements": "str", "default": []},
+    "observed": {"type": "dict"},
 }
 
 

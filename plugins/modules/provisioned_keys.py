@@ -15,11 +15,14 @@ description:
   - Does the work of M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive), M(keyops.lifecycle.csr) and
     M(keyops.lifecycle.key_certificate), in this order and with the same options, checks and results. It then adds the
     new certificates to the archive records.
-  - A host that already has all its keys and certificates is contacted only once. The roles
-    P(keyops.lifecycle.provision#role) and P(keyops.lifecycle.rotate#role) use this module.
+  - A host that already has all its keys and certificates is contacted only once. The role
+    P(keyops.lifecycle.provision#role) uses this module.
   - For O(serve), it only reports whether M(keyops.lifecycle.key_services) has work to do.
-  - If an archived key is lost, the other keys are processed before the task fails with RV(error_class=KeyLost). If a
-    certificate is refused, the other certificates are installed first. Any other failure stops the task at once.
+  - If a key has a problem, the other keys are processed before the task fails and names it. A mistake in the options,
+    and a failure of the vault or the host, stop the task at once.
+  - No key is generated if it is certain that its certificate could not be obtained or installed.
+  - A new file for both a signing key and its certificate is completed in O(certify[].rotation_dir), if that is set, and
+    only then moved to its path.
 options:
   keys:
     description:
@@ -38,6 +41,13 @@ options:
     type: bool
     default: false
     version_added: 1.0.0
+  ahead:
+    description: >-
+      A warning names each certificate that is due for renewal, as M(keyops.lifecycle.key_rotation_info) decides with
+      this option.
+    type: str
+    default: 30d
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -117,6 +127,12 @@ services_outdated:
   returned: when this step was reached
   type: bool
   version_added: 1.0.0
+staged:
+  description: The keys that wait in O(certify[].rotation_dir) for their first certificate. A later run moves them.
+  returned: when there are any
+  type: list
+  elements: str
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -179,6 +179,8 @@ def agent_state(agent_id: str, number: int) -> str:
 KNOWN_CERTIFICATES = "signing/certificate/"
 REPLACED_KEYS = "signing/replaced/"
 REVOKED = "signing/revoked/"
+#: The prefix of the objects that record, by host, the keys that provisioning manages and their certificate files.
+MANAGED_KEYS = "signing/managed/"
 
 
 def hold(key_id: str, number: int) -> str:

@@ -29,9 +29,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.inspected_tokens import TokenInspection
 
-#: With ``rotation_dir``, a new combined file waits for its first certificate in a directory with this suffix.
-_STAGING_SUFFIX = ".new"
-
 
 @dataclass(frozen=True)
 class KeptKey:
@@ -62,7 +59,9 @@ def find_in_files(
         items_by_base[_resolve_directory(named["key"])] = named
         items_by_base[_resolve_directory(rotation_files.build_base_path(paths, "key"))] = named
         if paths["rotation_dir"] and key_bundles.is_requested(paths):
-            items_by_staged_path[_build_staged_path(named["key"], paths["rotation_dir"])] = named
+            items_by_staged_path[
+                rotation_files.build_staged_path(named["key"], os.path.realpath(paths["rotation_dir"]))
+            ] = named
 
     for found in found_keys:
         path = found.file_info.path
@@ -127,12 +126,6 @@ def _try_decrypting(path: str, item: KeyItem) -> KeyFacts | None:
         return key_files.read_facts(path, item["passphrase"])
     except (FileError, KeyUnreadable):  # the search has already reported the key as unreadable
         return None
-
-
-def _build_staged_path(path: str, rotation_dir: str) -> str:
-    """Return the path at which a new combined file waits for its first certificate."""
-    parent, name = os.path.split(os.path.normpath(path))
-    return os.path.join(os.path.realpath(rotation_dir), os.path.basename(parent) + _STAGING_SUFFIX, name)
 
 
 def _resolve_directory(path: str) -> str:

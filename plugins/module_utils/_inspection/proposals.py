@@ -196,7 +196,7 @@ def _warn_of_switch(
 
     if evidence.facts.container == "traditional" and "usage" in item:
         leaf = chosen.leaf if chosen else None
-        reason = key_formats._find_reason_for_pkcs8(cast(key_rotation.KeyItem, item), evidence.facts, leaf)
+        reason = key_formats.find_reason_for_pkcs8(cast(key_rotation.KeyItem, item), evidence.facts, leaf)
         if reason:
             proposal.warnings.append(
                 f"it is in a traditional format, and its successor will be in PKCS#8, because {reason}. Check that "

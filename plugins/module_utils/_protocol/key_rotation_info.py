@@ -10,14 +10,18 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import RotationOptions
 
 
-class Options(RotationOptions):
-    """The module's options."""
+class CriteriaOptions(TypedDict):
+    """The options that determine when keys are rotated and removed; rotated_keys has them, too."""
 
     recovery_groups: list[dict[str, Any]]
     key_ids: list[str]
     before: str | None
     ahead: str
     keep: str | None
+
+
+class Options(RotationOptions, CriteriaOptions):
+    """The module's options."""
 
 
 class OldKeyRow(TypedDict):

@@ -1,13 +1,17 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options, step and rows of the module key_services."""
+"""Declare the options, steps and rows of the module key_services."""
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    ExistingKeyItem,
+    StateDirOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -30,6 +34,10 @@ class KeyItem(ExistingKeyItem):
     fullchain: str | None
     reload: list[str]
     restart: list[str]
+    verify: VerifyOption | None
+    usage: str | None
+    request: str | None
+    rotation_dir: str | None
 
 
 class Options(StateDirOptions):
@@ -38,6 +46,8 @@ class Options(StateDirOptions):
     keys: list[KeyItem]
     changed_keys: list[str]
     notified: list[str]
+    #: Hosts never receive it.
+    observed: dict[str, Any] | None
 
 
 class Row(TypedDict):
@@ -52,6 +62,8 @@ class Row(TypedDict):
     version: str | None
     changed: bool
     pending: bool
+    #: Why the key's files could not be read or written.
+    error: ErrorRow | None
 
 
 class UpdateReply(TypedDict):
@@ -61,4 +73,54 @@ class UpdateReply(TypedDict):
     current: bool
 
 
+class AttemptRequest(TypedDict):
+    """The state of the services before they are notified."""
+
+    running: list[str]
+    #: The stopped services that the service manager reports as failed.
+    failed: list[str]
+
+
+#: By key reference, those of its services that must be running after the notification.
+AttemptReply = dict[str, list[str]]
+
+
+class Confirmation(TypedDict):
+    """What to do for one key after its services were notified."""
+
+    #: The version of which they were notified. If the key has changed since, nothing is done.
+    version: str
+    #: Whether to run the key's option ``verify``.
+    verify: bool
+    #: Whether the notification has succeeded, so that the version is recorded unless ``verify`` fails.
+    succeeded: bool
+
+
+class Previous(TypedDict):
+    """The key and certificate that the services had before."""
+
+    key_id: str
+    version: str
+    #: The certificate and its chain as PEM; empty for a key without one.
+    certificate: str
+
+
+class ConfirmationRow(TypedDict):
+    """The outcome for one key."""
+
+    key: str
+    #: Whether the key still has the version of which its services were notified.
+    is_same_version: bool
+    #: Why ``verify`` has failed.
+    problem: str | None
+    #: After a failure, what the host could restore; or else why it cannot.
+    previous: Previous | None
+    obstacle: str | None
+
+
 UPDATE: Step[None, UpdateReply, Row] = Step(None)
+ATTEMPT: Step[AttemptRequest, AttemptReply, None] = Step("attempt")
+#: The request is by key reference.
+CONFIRM: Step[dict[str, Confirmation], None, ConfirmationRow] = Step("confirm")
+#: The request has the previous version to restore, by key reference. The rows are those of ``UPDATE`` afterwards.
+RESTORE: Step[dict[str, str], UpdateReply, Row] = Step("restore")

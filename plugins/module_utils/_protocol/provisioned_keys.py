@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     Diff,
+    ErrorRow,
     PolicyOptions,
     RecoveryGroupOptions,
     StateDirOptions,
@@ -34,12 +35,14 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     serve: list[key_services.KeyItem]
     key_owner: str
     predecessors: bool
+    keystores: list[key_archive.KeystoreItem]
     search: list[str]
     authorized_keys: list[str]
     on_refusal: str
     keys: list[dict[str, Any]] | None
     issuer: dict[str, Any] | None
     notifies: bool
+    ahead: str
 
 
 class ModuleStep(TypedDict):
@@ -64,13 +67,49 @@ class ModuleReply(TypedDict, total=False):
     error_class: str
 
 
-class BatchRequest(TypedDict):
+class NewKeyCheck(TypedDict):
+    """What the host checks for a key that needs a certificate, if the key has yet to be generated."""
+
+    key: str
+    request: str
+    certificate: str
+    #: Generate nothing if the key is missing: the controller has another plan for it.
+    hold: bool
+
+
+class HeldKey(TypedDict):
+    """A missing key that was not generated."""
+
+    key: str
+    #: Why its CSR or certificate could not be written; None if the controller asked to hold it.
+    error: ErrorRow | None
+
+
+class _OptionalRequest(TypedDict, total=False):
+    #: The keys to check before the first step.
+    new_keys: list[NewKeyCheck]
+    #: By key reference, the certificate files to return.
+    certificates: dict[str, str]
+    #: The directories to create before the first step, for keys that are staged.
+    directories: list[str]
+    #: By the path of a combined file that is complete, the path at which its service expects it.
+    publish: dict[str, str]
+
+
+class BatchRequest(_OptionalRequest):
     """The steps to run, in order."""
 
     steps: list[ModuleStep]
 
 
-class BatchReply(TypedDict):
+class _OptionalReply(TypedDict, total=False):
+    #: If there is any, no step has run.
+    held: list[HeldKey]
+    #: By key reference, the certificate and its chain as PEM, before the first step.
+    certificates: dict[str, str]
+
+
+class BatchReply(_OptionalReply):
     """The replies in the order of the steps, up to the first failure."""
 
     replies: list[ModuleReply]

@@ -46,7 +46,7 @@ def convert_successor(
     if current.container == "openssh" and successor.container != "openssh":
         warnings.append(f"{item['key']}: the old key was in OpenSSH's format, and the new key is in PKCS#8")
     if current.container == "traditional" and successor.container != "traditional":
-        reason = _find_reason_for_pkcs8(item, successor, leaf)
+        reason = find_reason_for_pkcs8(item, successor, leaf)
         if reason is None and key_file.is_encrypted(old.content) != key_file.is_encrypted(content):
             reason = "only one of the two is encrypted"
         if reason is None:
@@ -62,7 +62,7 @@ def convert_successor(
     return warnings
 
 
-def _find_reason_for_pkcs8(item: KeyItem, successor: KeyFacts, leaf: CertificateFacts | None) -> str | None:
+def find_reason_for_pkcs8(item: KeyItem, successor: KeyFacts, leaf: CertificateFacts | None) -> str | None:
     """Return why a successor cannot be written in a traditional format, or None if it can."""
     is_declared = item["usage"] == "authentication" and successor.bound_usage in (None, "authentication")
     if not is_declared or not _is_for_tls(leaf):

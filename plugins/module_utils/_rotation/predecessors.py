@@ -44,12 +44,14 @@ def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) ->
             warnings.append(
                 f"{old_path}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
+        sealed_key = read_sealed_key_digest(facts, state_dir)
         yield {
             "key": old_path,
             "key_id": facts.key_id,
             "replaced": replacement_times.get(facts.key_id),
-            "signs": inspect_removal(facts, old_path, item, state_dir).reason is None,
-            "archived": read_sealed_key_digest(facts, state_dir),
+            # An archived key may have encrypted data, so the evidence need not be searched for each of many.
+            "signs": sealed_key is None and inspect_removal(facts, old_path, item, state_dir).reason is None,
+            "archived": sealed_key,
             "modified": rotation_files.read_modification_time(old_path),
         }
 

@@ -78,6 +78,15 @@ def build_predecessor_name(path: str, key_id: str) -> str:
     return f"{path}.{key_id[:16]}"
 
 
+def build_staged_path(key: str, rotation_dir: str) -> str:
+    """Return the path at which a new combined file waits for its first certificate.
+
+    The file keeps its name, which decides its format and a keystore's alias.
+    """
+    directory, name = os.path.split(os.path.normpath(key))
+    return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(directory)}.new", name)
+
+
 def get_path(item: KeyPaths, option: FileOption) -> str:
     """Return the path of a key, its certificate or its CSR from the key's options (``item``)."""
     paths: Mapping[str, Any] = item

@@ -49,7 +49,10 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
     """Return the options with which private_key_info inspects the named keys and searches nothing."""
     return {
         "state_dir": params["state_dir"],
-        "keys": [{**item, "usage": None, "certificate": None, "certificates": []} for item in params["keys"]],
+        "keys": [
+            {**item, "usage": None, "certificate": None, "certificates": [], "rotation_dir": None}
+            for item in params["keys"]
+        ],
         "search": None,
         "tokens": [],
         "authorized_keys": [],

@@ -3,14 +3,17 @@
 
 """The host side of provisioned_keys: run steps of several modules in one process.
 
-Each step works exactly as it does in its own module. The batch stops at the first step that fails.
+Each step works exactly as it does in its own module. The batch stops at the first step that fails. It does not
+start if a new key must not be generated (new_keys.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
@@ -21,33 +24,61 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     ModuleStep,
     Options,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import new_keys
+
+Flow = Callable[[HostTask[Any]], AnyFlowResult]
 
 
 def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
-    """Run the batch of module calls that the controller has sent, until one fails, and return their replies."""
-    replies = []
-    changed = False
-    for step in task.read_relay(BATCH)["steps"]:
-        reply = _run_step(task, step)
-        replies.append(reply)
+    """Run the batch of steps that the controller has sent, until one fails, and return their replies."""
+    request = task.read_relay(BATCH)
+    batch_reply = BatchReply(replies=[])
+    held = new_keys.find_held(request.get("new_keys", []), _receipts.choose_state_dir(task.params["state_dir"]))
+    if held:
+        batch_reply["held"] = held
+        return FlowResult(False, [], relay=batch_reply)
+
+    passphrases = {item["key"]: item["passphrase"] for item in task.params["generate"]}
+    batch_reply["certificates"] = read_certificates(request.get("certificates", {}), passphrases)
+    new_keys.create_directories(request.get("directories", []))
+    new_keys.publish(request.get("publish", {}))
+
+    changed = bool(request.get("publish"))
+    params: Mapping[str, Any] = task.params
+    for step in request["steps"]:
+        options = {"keys": params[KEYS_OPTION_BY_MODULE[step["module"]]]}
+        reply = run_step(task, step, options, load_flow(step["module"]))
+        batch_reply["replies"].append(reply)
         if reply.get("failed"):
             break
         if reply["changed"] and not step["predict"]:
             changed = True
-    return FlowResult(changed, [], relay=BatchReply(replies=replies))
+    return FlowResult(changed, [], relay=batch_reply)
 
 
-def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
-    """Run one call of another module in this process, and return its result or failure."""
-    module = step["module"]
-    params = dict(task.params)
-    params["keys"] = params[KEYS_OPTION_BY_MODULE[module]]
-    # key_services has these options, too.
-    params["changed_keys"] = []
-    params["notified"] = []
+def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | None]) -> dict[str, str]:
+    """Return, by key reference, the certificates in each key's file as PEM; empty for a file that has none."""
+    if not paths:
+        return {}
+    # Not at the top: many keys name no certificate.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+
+    texts = {}
+    for key, path in paths.items():
+        try:
+            file = certificate_files.read(path, passphrases.get(key))
+        except KeyopsError:  # the dates are only for a warning, and the step that needs the file reports the cause
+            file = None
+        texts[key] = replace(file, parts=tuple(file.certificates)).text if file else ""
+    return texts
+
+
+def run_step(task: HostTask[Any], step: ModuleStep, options: Mapping[str, object], flow: Flow) -> ModuleReply:
+    """Run one step of another module with ``options`` added to the task's, and return its result or failure."""
+    params = {**task.params, "changed_keys": [], "notified": [], **options}  # the first two are for key_services
     module_task = HostTask(params, task.check_mode or step["predict"], step["step"], step["relay"])
     try:
-        result = _load_flow(module)(module_task)
+        result = flow(module_task)
     except KeyopsError as error:
         return ModuleReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__)
 
@@ -62,7 +93,7 @@ def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
     return reply
 
 
-def _load_flow(module: str) -> Callable[[HostTask[Any]], AnyFlowResult]:
+def load_flow(module: str) -> Flow:
     """Import and return the named module's ``run`` function."""
     # Imported here, so that a call loads only the flows of its steps.
     if module == "private_key":

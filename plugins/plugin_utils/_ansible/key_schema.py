@@ -59,7 +59,15 @@ class DeclaredKey(TypedDict, total=False):
         str,
         Option(
             "The key's one usage.",
-            ["private_key", "key_archive", "csr", "key_certificate", "key_rotation", "private_key_info"],
+            [
+                "private_key",
+                "key_archive",
+                "csr",
+                "key_certificate",
+                "key_rotation",
+                "key_services",
+                "private_key_info",
+            ],
         ),
     ]
     algorithm: Annotated[
@@ -109,7 +117,7 @@ class DeclaredKey(TypedDict, total=False):
         dict[str, Any],
         Option(
             "The CSR, with the suboptions of `keys` in `csr`: `path`, `subject` and others.",
-            ["private_key", "csr", "key_certificate", "key_rotation"],
+            ["private_key", "csr", "key_certificate", "key_rotation", "key_services"],
         ),
     ]
     issuer: Annotated[
@@ -140,6 +148,10 @@ class DeclaredKey(TypedDict, total=False):
     restart: Annotated[
         list[str], Option("The services to restart after the key or its certificate has changed.", ["key_services"])
     ]
+    verify: Annotated[
+        dict[str, Any],
+        Option("How the host checks that the services use a new key: by `port` or by `command`.", ["key_services"]),
+    ]
     leaf: Annotated[str, Option("A file to maintain with the key's certificate alone.", ["key_services"])]
     chain: Annotated[str, Option("A file to maintain with the intermediate CA certificates.", ["key_services"])]
     fullchain: Annotated[str, Option("A file to maintain with the certificate and its chain.", ["key_services"])]
@@ -147,7 +159,7 @@ class DeclaredKey(TypedDict, total=False):
         str,
         Option(
             "A separate directory for the key's successor and predecessors, and for a CA's response.",
-            ["key_archive", "key_certificate", "key_rotation"],
+            ["key_archive", "key_certificate", "key_rotation", "key_services", "private_key_info"],
         ),
     ]
     reuse_key: Annotated[bool, Option("Keep the key when only its certificate is due.", ["key_rotation"])]

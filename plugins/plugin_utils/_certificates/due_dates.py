@@ -11,6 +11,9 @@ from __future__ import annotations
 
 import datetime
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=30)
 #: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
@@ -36,3 +39,15 @@ def compute_overdue_time(
 ) -> datetime.datetime:
     """Return the time by which a scheduled rotation should have renewed a validity period: halfway from due to end."""
     return end - compute_lead_time(start, end, ahead) / 2
+
+
+def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:
+    """Convert the option ``ahead``, such as ``30d`` or ``2mo``, to a duration; raise OptionError if it is invalid."""
+    check_period("ahead", period)
+    return times.add_period(now, period) - now
+
+
+def check_period(option: str, period: str) -> None:
+    """Raise OptionError unless the option's value is a period."""
+    if not times.is_period(period):
+        raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")

@@ -73,7 +73,6 @@ def check_issuer(
     usage: str | None,
     policy: object,
     playbook_dir: str,
-    hosts: Collection[str],
     *,
     decrypt: bool = True,
 ) -> None:
@@ -82,7 +81,6 @@ def check_issuer(
     Args:
         usage: The usage of the keys to certify. Without one, the policy is not checked.
         policy: The option ``policy`` as the user wrote it, or None.
-        hosts: The inventory's host names; empty if they are unknown.
         decrypt: Whether to verify the passphrase of an encrypted CA or account key. That is slow by design: up to a
             fifth of a second for a key that this collection has encrypted.
     """
@@ -95,7 +93,6 @@ def check_issuer(
         # The engine shortens ``days`` to its role's limit, so the policy may accept the certificate anyway.
         issuer_settings.read_options(_options.PKI_ENGINE, {**settings, "requests": []})
     else:
-        _check_ca_host(settings, hosts)
         local_settings = {name: value for name, value in settings.items() if name != "host"}
         params, _warnings = issuer_settings.read_ca_options(local_settings, playbook_dir)
         ca = _check_ca(params, "host" not in settings, decrypt)
@@ -204,15 +201,12 @@ def _sign_crl(params: Options, check_mode: bool) -> str | None:
     return str(outcome.extra["crl"]) if outcome.changed else None
 
 
-def _check_ca_host(settings: Mapping[str, Any], hosts: Collection[str]) -> None:
-    """Raise OptionError if the CA is on a host that the inventory lacks."""
-    if "host" not in settings or not hosts:
-        return
-    host = str(settings["host"])
-    if host not in hosts and host not in _CONTROLLER_NAMES:
-        raise OptionError(
-            f"issuer.authority.host: {host} is not a host of the inventory; check its name, or add it to the inventory"
-        )
+def warn_of_unknown_host(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
+    """Return a warning if the CA is on a host that the inventory lacks. Ansible may still reach it by that name."""
+    host = issuer.get("authority", {}).get("host")
+    if host is None or not hosts or host in hosts or host in _CONTROLLER_NAMES:
+        return []
+    return [f"issuer.authority.host: {host} is not a host of the inventory; check its name"]
 
 
 def _check_ca(params: Options, is_on_controller: bool, decrypt: bool) -> CertificateAuthority | None:

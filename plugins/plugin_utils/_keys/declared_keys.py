@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import declared_keystores
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -42,7 +43,7 @@ _MODULES: dict[str, ArgumentSpec] = {
 }
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
-_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart"}
+_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart", "verify"}
 #: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
 _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
 
@@ -72,6 +73,8 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
         if module == "key_archive" and not expanded.get("recovery_groups"):
             continue
         expanded[name] = select(keys, module, issuer, validated["notifies"], warn)
+    if expanded.get("archive"):
+        expanded.setdefault("keystores", declared_keystores.list_keystores(keys))
     return expanded
 
 
@@ -237,6 +240,8 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
         options.update(_derive_csr_options(item))
     elif module == "private_key":
         options.update(_derive_generation_options(item))
+    elif module == "key_services" and "path" in item.get("request", {}):
+        options["request"] = item["request"]["path"]
     elif module == "key_rotation":
         options.update(_derive_rotation_options(item))
         if issuer is not None:

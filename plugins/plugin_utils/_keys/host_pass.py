@@ -10,7 +10,7 @@ current facts without a call of its own, and calls the host only to apply a chan
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     BATCH,
     BatchReply,
     BatchRequest,
+    HeldKey,
     ItemsByModule,
     ModuleReply,
     ModuleStep,
@@ -56,12 +57,23 @@ _INSPECTIONS_AFTER: dict[tuple[str, str | None], Sequence[str]] = {
 }
 
 
+class KeysHeld(Exception):
+    """The host has run no step, because some missing keys must not be generated as they are declared."""
+
+    def __init__(self, held: list[HeldKey]) -> None:
+        """Keep the host's rows."""
+        super().__init__()
+        self.held = held
+
+
 class HostPass:
     """The calls to one host during one task.
 
     Attributes:
         items: By module, its option ``keys``.
         stored: By key ID, the digests of the sealed keys that this pass has stored in the vault.
+        next_request: What the next call asks of the host in addition to its steps.
+        certificates: By key reference, the certificates that the host has returned for ``next_request``.
     """
 
     def __init__(self, send: SendStep, items: ItemsByModule, expected_locations: list[str]) -> None:
@@ -74,17 +86,24 @@ class HostPass:
         """
         self.items = dict(items)
         self.stored: dict[str, str] = {}
+        self.next_request = BatchRequest(steps=[])
+        self.certificates: dict[str, str] = {}
         self._send = send
         self._expected_locations = expected_locations
         self._inspections: dict[str, AnyHostReply] = {}
         self._pending_receipts: list[ModuleStep] = []
 
-    def bind(self, module: str) -> SendStep:
-        """Return a function that runs a step of this Ansible module on the managed host, and returns the host's reply.
+    def bind(self, module: str, items: Sequence[Any]) -> SendStep:
+        """Return a function that runs a step of this module for these keys on the host, and returns the host's reply.
 
         To save round trips, the function batches the step with those of other modules.
         """
-        return partial(self._run_step, module)
+        return partial(self._run_step, module, keys=list(items))
+
+    def publish(self, final_paths: dict[str, str]) -> None:
+        """Have the host move staged files to their final paths."""
+        self.next_request["publish"] = final_paths
+        self._send_batch([], {})
 
     def take_inspection(self, module: str) -> AnyHostReply | None:
         """Remove and return the read-only report on the host's state that an earlier call fetched for this module.
@@ -93,11 +112,10 @@ class HostPass:
         """
         return self._inspections.pop(module, None)
 
-    def exclude_keys(self, keys: Mapping[str, str], modules: Sequence[str]) -> None:
-        """Make these Ansible modules skip some private keys from now on, and discard the cached state of the host.
-
-        ``keys`` is a mapping whose dictionary keys are the paths or PKCS#11 URIs to skip.
-        """
+    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = KEYS_OPTION_BY_MODULE) -> None:
+        """Make these modules skip some keys from now on, and discard the cached state of the host."""
+        if not keys:
+            return
         for module in modules:
             self.items[module] = [item for item in self.items[module] if item["key"] not in keys]
         self._inspections.clear()
@@ -119,7 +137,7 @@ class HostPass:
             step: The name of the operation that the module performs on the host; None for its default one.
             relay: The data that is sent to the host with the step.
             predicting: Whether the step runs in check mode.
-            option_overrides: Only ``keys`` is used; it replaces the module's list of keys.
+            option_overrides: Only ``keys`` is used, the module's list of keys.
         """
         requested = ModuleStep(module=module, step=step, relay=relay, predict=predicting)
         if step == key_archive.RECEIPT.name:
@@ -127,7 +145,7 @@ class HostPass:
             return HostReply(True, [], None, {})
 
         steps = [requested]
-        items = {module: option_overrides.get("keys", self.items[module])}
+        items = {module: option_overrides["keys"]}
         inspecting = [name for name in _INSPECTIONS_AFTER.get((module, step), ()) if self.items[name]]
         for name in inspecting:
             self._inspections.pop(name, None)
@@ -161,12 +179,18 @@ class HostPass:
 
         Raises:
             HostFailed: Writing a receipt, or the first step, failed.
+            KeysHeld: No step has run, because a new key must not be generated.
         """
         receipts = self._pending_receipts
         self._pending_receipts = []
         options = {option: items.get(module, []) for module, option in KEYS_OPTION_BY_MODULE.items()}
-        request = BatchRequest(steps=receipts + steps)
+        request: BatchRequest = {**self.next_request, "steps": receipts + steps}
+        self.next_request = BatchRequest(steps=[])
         batch: HostReply[BatchReply, None] = self._send(BATCH.name, request, False, **options)
+
+        if "held" in batch.relay:
+            raise KeysHeld(batch.relay["held"])
+        self.certificates.update(batch.relay.get("certificates", {}))
 
         answers = batch.relay["replies"]
         for answer in answers[: len(receipts) + 1]:
@@ -177,12 +201,12 @@ class HostPass:
         warnings = batch.warnings
         for answer in answers[len(receipts) :]:
             if not answer.get("failed"):
-                replies.append(_convert_reply(answer, warnings))
+                replies.append(convert_reply(answer, warnings))
             warnings = []  # the batch's own warnings are reported once
         return replies
 
 
-def _convert_reply(answer: ModuleReply, warnings: Sequence[str]) -> AnyHostReply:
+def convert_reply(answer: ModuleReply, warnings: Sequence[str]) -> AnyHostReply:
     """Convert one module's part of a batched host call into the reply of a single call, adding these warnings."""
     returned = {name: value for name, value in answer.items() if name != "relay"}
     return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], add_warnings(returned, warnings))

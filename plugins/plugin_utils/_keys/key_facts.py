@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The inputs of a key's plan (key_plans.py): its options, the host's facts, the vault's facts and the run's criteria."""
+"""The inputs of a key's plan (key_plans.py): its options, the facts of host and vault, and the run's criteria."""
 
 from __future__ import annotations
 

@@ -73,6 +73,11 @@ class KeyPlan:
     is_urgent: bool = False
     renews_successor: bool = False
 
+    @property
+    def needs_order(self) -> bool:
+        """Whether a certificate must be ordered even if the key or its successor has a valid one."""
+        return self.step is NextStep.CERTIFY or self.renews_successor
+
     def describe_reasons(self) -> str:
         """Return the reasons as one clause."""
         return "; ".join(reason.text for reason in self.reasons)
@@ -106,17 +111,17 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     keeps_key = options.reuse_key or host.certificate is None
     if keeps_key and not key_reasons:
         return _plan_renewal(plan, options)
-    if not banned and may_split_shared_key(options, host) and (vault.using_hosts or vault.former_hosts):
+    if not banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
 
 
-def may_split_shared_key(options: KeyOptions, host: HostFacts) -> bool:
+def may_split_shared_key(options: KeyOptions, usage: str | None) -> bool:
     """Return whether the plan depends on the other hosts that decrypt with this key.
 
     After a rotation, they could not decrypt the data that is encrypted to this host's new key.
     """
-    return host.usage not in SIGNING and not options.split_shared
+    return usage not in SIGNING and not options.split_shared
 
 
 def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> datetime.datetime | None:

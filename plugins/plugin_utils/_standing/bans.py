@@ -9,10 +9,11 @@ Any object at a key's ban path counts as a ban, so an attacker cannot cancel a b
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -27,6 +28,24 @@ def find(vault: Vault | None, key_ids: Iterable[str | None]) -> frozenset[str]:
     if not vault:
         return frozenset()
     return frozenset(key_ids_by_path[path] for path in vault.exists(key_ids_by_path))
+
+
+def read_times(vault: Vault, key_ids: Iterable[str]) -> dict[str, datetime.datetime]:
+    """Return, by key ID, when each of the given keys that are banned was banned. A damaged ban counts as new."""
+    key_ids_by_path = {paths.ban(key_id): key_id for key_id in key_ids}
+    ban_times = {}
+    for path, content in vault.read(key_ids_by_path).items():
+        ban_times[key_ids_by_path[path]] = _read_time(content)
+    return ban_times
+
+
+def _read_time(content: bytes) -> datetime.datetime:
+    """Return the creation time in a ban, or the present time if it has none."""
+    note = notes.load(content, _FORMAT, ("key_id", "reason", "host"))
+    try:
+        return times.parse(note["created"] if note else "")
+    except FormatError:
+        return times.now()
 
 
 def list_all(vault: Vault) -> frozenset[str]:

@@ -102,6 +102,9 @@ def run(
     plans = _check_issuers(task, plans)  # 3
 
     warnings = inspection.warnings
+    for plan in plans:
+        if plan.needs_issuer:
+            warnings += issuer_checks.warn_of_unknown_host(plan.issuer, task.hosts)
     if not task.check_mode:
         context = issuing.IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
         plans = _call_issuers(plans, context)  # 4
@@ -257,7 +260,7 @@ def _find_issuer_failure(
 ) -> issuing.IssuerReply | None:
     """Return a failed reply if it is known in advance that a CA cannot certify keys of this usage."""
     try:
-        issuer_checks.check_issuer(issuer, usage, task.policy, task.playbook_dir, task.hosts)
+        issuer_checks.check_issuer(issuer, usage, task.policy, task.playbook_dir)
     except KeyopsError as error:
         return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
     return None

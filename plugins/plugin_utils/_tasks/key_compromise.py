@@ -96,6 +96,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
         "fleet": fleet,
+        "affected_hosts": _list_affected_hosts(task, key_ids, searches),
         "to_revoke": revoked.to_revoke,
         "left": remaining_steps,
         "lines": lines,
@@ -304,6 +305,21 @@ def _record_revocations(
     return status
 
 
+def _list_affected_hosts(
+    task: ControllerTask[protocol.Options], key_ids: set[str], searches: Mapping[str, SearchResult]
+) -> list[str]:
+    """Return the searched hosts that have a stolen key, or had one: a service may use it although its file is gone."""
+    if not searches:
+        return []
+    former_hosts = {rotation["host"] for rotation in key_notes.read_replacements(task.vault, key_ids)}
+    affected = []
+    for host, search in searches.items():
+        has_copy = any(key.key_id in key_ids for key in search.keys)
+        if has_copy or (host in former_hosts and not search.problem):
+            affected.append(host)
+    return affected
+
+
 def _list_remaining_steps(
     task: ControllerTask[protocol.Options],
     survey: Survey,
@@ -382,9 +398,15 @@ def _write_report(
     check_mode = task.check_mode
     copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
     replaced = []
+    unconfirmed = []
     for rotation in key_notes.read_replacements(task.vault, key_ids):
         description = f"{rotation['host']}:{rotation['key']} (key {rotation['key_id'][:16]})"
-        if description not in copies_in_use:
+        if description in copies_in_use:
+            continue
+        search = searches.get(rotation["host"])
+        if search and search.failure:
+            unconfirmed.append(description)
+        else:
             replaced.append(description)
 
     undecided = _list_undecided_keys(task, key_ids)
@@ -402,6 +424,7 @@ def _write_report(
     sections += [
         ("Replaced", replaced),
         ("Would be replaced" if check_mode else "NOT replaced", copies_in_use),
+        ("Switched, but a service may still use the stolen key", unconfirmed),
         ("Failures", failures),
         ("Other copies", compromise_report.list_copies(searches, key_ids, is_declared=False)),
         *revoked.list_sections(check_mode),

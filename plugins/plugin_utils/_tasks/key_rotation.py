@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -30,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import only_signs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_rows import (
     CheckedRow,
     get_key_ids,
@@ -41,12 +42,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 _InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None = None) -> TaskResult:
     """Replace keys with the new keys that are ready, or finish earlier rotations.
 
     Rotations are finished with ``state: announced``, which means that the services now use the new keys.
+
+    Args:
+        reply: The host's inspection of these keys, if the caller has just received it.
     """
-    reply = task.call(protocol.INSPECT, None)
+    if reply is None:
+        reply = task.call(protocol.INSPECT, None)
     rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
         return _finish_rotations(task, reply, rows)
@@ -105,10 +110,27 @@ def _switch(
     result = {**switch_reply.raw, "changed": bool(changed), "results": results, "diff": diff}
     if task.vault and changed:
         task.log.write("rotate", "success", _list_replacements(task, changed, revisions))
-        key_notes.add_replacements(task.vault, task.host, changed)
+        key_notes.add_replacements(task.vault, task.host, _select_irreversible(task, changed, revisions))
         location_warnings = _record_locations(task, changed)
         result["warnings"] = [*switch_reply.warnings, *location_warnings]
     return result
+
+
+def _select_irreversible(
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
+) -> list[protocol.Row]:
+    """Return the switches whose old key is never restored, because it is archived, banned or on a token.
+
+    The vault notes the others as replaced only when they are finished. A note is permanent, and a restored key that
+    had one would be reported as having reappeared.
+    """
+    banned = bans.find(task.vault, [row["old_key_id"] for row in rows])
+    irreversible = []
+    for row in rows:
+        _new_key_id, old_key_id = get_key_ids(row)
+        if revisions.get(old_key_id) or old_key_id in banned or is_token(row["key"]):
+            irreversible.append(row)
+    return irreversible
 
 
 def _store_certificates(task: ControllerTask[protocol.Options], rows: Iterable[CheckedRow]) -> None:
@@ -146,6 +168,8 @@ def _finish_rotations(
         predicted = [_predict_row(row) for row in rows]
         return {**reply.raw, "changed": bool(switched), "results": predicted, "diff": diff}
 
+    if task.vault:
+        key_notes.add_replacements(task.vault, task.host, [_describe_switch(row) for row in switched])
     if task.vault and destructions:  # the event is written before the keys are destroyed
         event_keys = host_claims.list_event_keys(task.vault, task.host, destructions, revisions)
         task.log.write("rotate", "success", event_keys)
@@ -267,6 +291,11 @@ def _predict_row(row: protocol.InspectionRow) -> protocol.Row:
         "old": None,
         "certificate": None,
     }
+
+
+def _describe_switch(row: protocol.InspectionRow) -> protocol.Row:
+    """Return the result row of a key that is already switched."""
+    return {**_predict_row(row), "key_id": row["key_id"], "old_key_id": row["old_key_id"]}
 
 
 def _build_diff(location: str, before: str | None, after: str | None) -> Diff:

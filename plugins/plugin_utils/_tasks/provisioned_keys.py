@@ -4,33 +4,62 @@
 
 """The controller side of provisioned_keys: generate, archive and certify a host's keys in one pass.
 
-1. Generate the missing keys. The same call inspects archives, CSRs, certificates and services (host_pass.py).
+1. Generate the missing keys, unless their certificates could not be obtained (first_certificates.py). The same call
+   inspects archives, CSRs, certificates and services (host_pass.py).
 2. Archive the nonsigning keys.
 3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
 4. Have the certificates issued, validate them, and install them.
 5. Add the new certificates to the archive records.
 
 Each step runs its module's own entry file, with all its checks. It plans from the latest inspection, and calls the host
-only if there is something to apply: a host that has everything is called once, and a new host four times.
+only if there is something to apply: a host that has everything is called once, and a new host four times. A key that
+fails in one step takes no part in the later ones, and the others continue (isolation.py).
+
+rotated_keys runs the same steps for successors.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import datetime
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyLost,
+    OptionError,
+    PolicyRefused,
+    VaultForbidden,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as certificate_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    RecoveryGroupOptions,
+    TaskResult,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import UpdateReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule, Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
+    HeldKey,
+    ItemsByModule,
+    Options,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_warnings, first_certificates, isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass, KeysHeld
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import (
+    HOST_WIDE,
+    ErrorClasses,
+    IsolatedResult,
+    PassResult,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     csr,
     key_archive,
@@ -38,41 +67,42 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     private_key,
 )
 
-_SKIPPED: TaskResult = {"changed": False, "skipped": True}
+_Task = ControllerTask[Options]
+#: The steps that have a return value.
+_REPORTED_STEPS = ("generated", "archived", "requested", "certified")
+#: In the first step these are mistakes in the inventory, which stop the task before anything has changed.
+_MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
 
-def run(task: ControllerTask[Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the modules.
 
     Raises:
-        HostFailed: A step failed; the result includes the earlier steps. After a lost key or a refused certificate,
-            the other keys are finished first.
+        HostFailed: A step failed for a key or for all; the result includes everything that was done.
     """
-    keys_to_archive = [item["key"] for item in task.params["archive"]]
-    if keys_to_archive:
-        _prepare_archiving(task)
+    ahead = due_dates.read_ahead(task.params["ahead"], times.now())
+    if task.params["archive"]:
+        prepare_archiving(task)
     if task.expected is None:
         expected = {} if task.vault is None else location_notes.find_expected(task.vault, task.host)
         task = replace(task, expected=expected)
-    belonging = lost_keys.find_expected_keys(task.vault, task.host, keys_to_archive, task.expected)
-    host = HostPass(task.send, _list_items_by_module(task.params), sorted(belonging.in_task))
 
-    step_results: dict[str, TaskResult] = {}
-    _run_steps(task, host, step_results)
-    receipt_failure = _capture_failure(host.finish)
-    if receipt_failure:
-        step_results["archived"] = {**step_results["archived"], **receipt_failure, "changed": True}
-
-    result = _combine_results(step_results)
-    if "certified" in step_results:
-        will_change = result["changed"] or "waiting" in step_results["certified"]
+    host, outcome, unfinished = _provision(task)
+    result = _combine_results(outcome)
+    if unfinished:
+        result["staged"] = unfinished
+    if "certified" in outcome.steps:
+        will_change = result["changed"] or "waiting" in outcome.steps["certified"]
         result["services_outdated"] = bool(task.params["serve"]) and (will_change or not _are_services_current(host))
+        result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
+        result = add_warnings(result, _record_managed_keys(task))
+
     if result.get("failed"):
         raise HostFailed(result)
     return result
 
 
-def _prepare_archiving(task: ControllerTask[Options]) -> None:
+def prepare_archiving(task: ControllerTask[RecoveryGroupOptions]) -> None:
     """Check the vault and the recovery groups first, so that no key is generated that could not be archived."""
     if task.vault is None:
         raise OptionError(
@@ -83,9 +113,178 @@ def _prepare_archiving(task: ControllerTask[Options]) -> None:
     key_archive.read_groups(task.params)
 
 
-def _list_items_by_module(params: Mapping[str, Any]) -> ItemsByModule:
+def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
+    """Run the steps for all keys that may proceed; also return the keys that remain staged."""
+    items = list_items_by_module(task.params)
+    host = start_pass(task, items)
+    if task.check_mode:  # key_certificate finds the same mistakes
+        return host, run_steps(task, host, _MISTAKES), []
+
+    locations = [item["key"] for item in items["private_key"]]
+    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
+    candidates = first_certificates.list_candidates(items, expected.in_task)
+    issuer_errors = first_certificates.find_issuer_errors(candidates, task.policy, task.playbook_dir, decrypt=False)
+    staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
+    host.next_request["new_keys"] = first_certificates.build_checks(candidates, {*issuer_errors, *staged_paths})
+    try:
+        return host, run_steps(task, host, _MISTAKES), []
+    except KeysHeld as interruption:
+        return _provision_around(task, interruption.held, issuer_errors, staged_paths)
+
+
+def _provision_around(
+    task: _Task, held: Sequence[HeldKey], issuer_errors: Mapping[str, ErrorRow], staged_paths: Mapping[str, str]
+) -> tuple[HostPass, PassResult, list[str]]:
+    """Run the steps without the held keys that cannot be certified, and with the others staged."""
+    errors: dict[str, ErrorRow] = {}
+    to_stage = {}
+    for row in held:
+        key = row["key"]
+        error = row["error"] or issuer_errors.get(key)
+        if error:
+            errors[key] = {"class": error["class"], "message": f"{key} was not generated: {error['message']}"}
+        elif key in staged_paths:
+            to_stage[key] = staged_paths[key]
+
+    host = start_pass(task, first_certificates.stage_items(list_items_by_module(task.params), to_stage))
+    host.exclude_keys(errors)
+    host.next_request["directories"] = sorted({os.path.dirname(os.path.dirname(path)) for path in to_stage.values()})
+    outcome = run_steps(task, host, _MISTAKES)
+    if errors:
+        outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
+
+    certified = _list_certified(outcome)
+    final_paths = {staged_path: key for key, staged_path in to_stage.items() if staged_path in certified}
+    if final_paths:
+        published = isolation.capture_failure(lambda: host.publish(final_paths))
+        outcome.add("published", IsolatedResult({"changed": True, **published}))
+    first_certificates.report_final_paths(outcome.steps, to_stage)
+    return host, outcome, [key for key, staged_path in to_stage.items() if staged_path not in final_paths]
+
+
+def _list_certified(outcome: PassResult) -> set[str | None]:
+    """Return the keys that have a valid certificate after the pass."""
+    rows: list[certificate_protocol.Row] = outcome.steps.get("certified", {}).get("results", [])
+    return {row["key"] for row in rows if not row["error"] and (row["changed"] or not row["problem"])}
+
+
+def list_items_by_module(params: Mapping[str, Any]) -> ItemsByModule:
     """Return, by module name, the list of keys that the task's options give to that module."""
     return {module: params[option] for module, option in KEYS_OPTION_BY_MODULE.items()}
+
+
+def start_pass(task: _Task, items: ItemsByModule) -> HostPass:
+    """Return the batched calls for these keys. The first also fetches their certificates."""
+    keys_to_archive = [item["key"] for item in items["key_archive"]]
+    known = {} if task.vault is None else task.expected
+    belonging = lost_keys.find_expected_keys(task.vault, task.host, keys_to_archive, known)
+    host = HostPass(task.send, items, sorted(belonging.in_task))
+    host.next_request["certificates"] = _list_certificate_paths(items["private_key"])
+    return host
+
+
+def _list_certificate_paths(items: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    """Return the certificate path of each item of private_key that is to exist and has one."""
+    return {item["key"]: item["certificate"] for item in items if item["certificate"] and item["state"] == "present"}
+
+
+def run_steps(task: _Task, host: HostPass, fatal_at_first: ErrorClasses = HOST_WIDE) -> PassResult:
+    """Generate and archive keys, write CSRs and get certificates, until all keys are done or a failure is fatal.
+
+    Args:
+        fatal_at_first: The errors that are fatal in the first step.
+    """
+    outcome = PassResult()
+    _run_steps_until_fatal(task, host, fatal_at_first, outcome)
+    receipt_failure = isolation.capture_failure(host.finish)
+    if receipt_failure:
+        archived = {**outcome.steps["archived"], **receipt_failure, "changed": True}
+        outcome.add("archived", IsolatedResult(archived, is_fatal=True))
+    return outcome
+
+
+def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorClasses, outcome: PassResult) -> None:
+    generated = _run_module(task, host, "private_key", private_key.run, fatal=fatal_at_first)  # 1
+    outcome.add("generated", generated)
+    if outcome.fatal:
+        return
+    task = _update_expected(task, generated.result)
+    # key_archive still reports a lost key, and logs that.
+    host.exclude_keys(generated.errors.keys() - generated.result.get("lost_keys", {}).keys())
+    host.exclude_keys(generated.errors, ("csr", "key_certificate"))
+
+    archived = _run_archive(task, host)  # 2
+    outcome.add("archived", archived)
+    if outcome.fatal:
+        return
+    task = _update_expected(task, archived.result)
+    host.exclude_keys(archived.errors)
+
+    requested = _run_module(task, host, "csr", csr.run, (host.take_inspection("csr"), host.stored))  # 3
+    outcome.add("requested", requested)
+    if outcome.fatal:
+        return
+    host.exclude_keys(requested.errors)
+
+    certified = _run_certification(task, host)  # 4
+    outcome.add("certified", certified)
+    rows: list[certificate_protocol.Row] = certified.result.get("results", [])
+    newly_certified = {row["key"] for row in rows if row["changed"]}
+    if not task.check_mode and any(item["key"] in newly_certified for item in host.items["key_archive"]):
+        again = _run_archive(task, host)  # 5
+        outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
+
+
+def _run_archive(task: _Task, host: HostPass) -> IsolatedResult:
+    """Run the module key_archive with the host's latest report on its keys."""
+    return _run_module(task, host, "key_archive", key_archive.run, (host.take_inspection("key_archive"),))
+
+
+def _run_certification(task: _Task, host: HostPass) -> IsolatedResult:
+    """Run the module key_certificate. It isolates the keys itself, and a repetition would order certificates twice."""
+    items = host.items["key_certificate"]
+    if not items:
+        return IsolatedResult({"changed": False, "skipped": True})
+
+    module_task = _build_module_task(task, host, "key_certificate", items)
+    inspection = host.take_inspection("key_certificate")
+    result = isolation.capture_failure(lambda: key_certificate.run(module_task, inspection))
+    errors = {}
+    rows: list[certificate_protocol.Row] = result.get("results", [])
+    for row in rows:
+        if row["error"]:
+            errors[row["key"] or row["path"]] = row["error"]
+    return IsolatedResult(result, errors, is_fatal=bool(result.get("failed")) and not errors)
+
+
+def _run_module(
+    task: _Task,
+    host: HostPass,
+    module: str,
+    entry: Callable[..., TaskResult],
+    known_facts: Sequence[object] = (),
+    fatal: ErrorClasses = HOST_WIDE,
+) -> IsolatedResult:
+    """Run another module's entry file within this task, for all its keys that can proceed.
+
+    Args:
+        known_facts: Further arguments of ``entry`` about all these keys, which save it a call to the host.
+    """
+    all_items = host.items[module]
+    if not all_items:
+        return IsolatedResult({"changed": False, "skipped": True})
+
+    def run_for(items: Sequence[isolation.Item]) -> TaskResult:
+        facts = known_facts if len(items) == len(all_items) else ()
+        return entry(_build_module_task(task, host, module, items), *facts)
+
+    return isolation.run_isolated(all_items, run_for, fatal)
+
+
+def _build_module_task(task: _Task, host: HostPass, module: str, items: Sequence[object]) -> ControllerTask[Any]:
+    """Return the task that another module's entry file sees."""
+    params: Any = {**task.params, "keys": list(items), "presume_requests": task.check_mode}
+    return replace(task, params=params, send=host.bind(module, items))
 
 
 def _are_services_current(host: HostPass) -> bool:
@@ -97,82 +296,39 @@ def _are_services_current(host: HostPass) -> bool:
     return relay["current"]
 
 
-def _run_steps(task: ControllerTask[Options], host: HostPass, step_results: dict[str, TaskResult]) -> None:
-    """Generate and archive keys, write CSRs and get certificates, until a step fails fatally.
-
-    Each step's result is added to ``step_results``.
-    """
-    generated = _run_module(task, host, "private_key", private_key.run)  # 1
-    step_results["generated"] = generated
-    if _is_fatal(generated):
-        return
-    task = _update_expected(task, generated)
-    if "lost_keys" in generated:
-        host.exclude_keys(generated["lost_keys"], ("csr", "key_certificate"))
-
-    archived = _run_archive(task, host)  # 2
-    step_results["archived"] = archived
-    if _is_fatal(archived):
-        return
-    task = _update_expected(task, archived)
-    if "lost_keys" in archived:
-        host.exclude_keys(archived["lost_keys"], ("key_archive", "csr", "key_certificate"))
-
-    requested = _run_module(task, host, "csr", csr.run, host.take_inspection("csr"), host.stored)  # 3
-    step_results["requested"] = requested
-    if _is_fatal(requested):
-        return
-
-    inspection = host.take_inspection("key_certificate")
-    certified = _run_module(task, host, "key_certificate", key_certificate.run, inspection)  # 4
-    step_results["certified"] = certified
-
-    certificate_rows: list[certificate_protocol.Row] = certified.get("results", [])
-    newly_certified = {row["key"] for row in certificate_rows if row["changed"]}
-    if not task.check_mode and any(item["key"] in newly_certified for item in host.items["key_archive"]):
-        step_results["archived"] = _merge_archive_results(archived, _run_archive(task, host))  # 5
+def _warn_of_due_certificates(host: HostPass, outcome: PassResult, ahead: datetime.timedelta) -> list[str]:
+    """Return a warning for each certificate that is due, and that this run does not replace."""
+    rows: list[certificate_protocol.Row] = outcome.steps["certified"].get("results", [])
+    replaced = {row["key"] for row in rows if row["problem"]}
+    warnings = []
+    for key, certificates in host.certificates.items():
+        if key in replaced or not certificates:
+            continue
+        reasons = due_warnings.describe_if_due(key, certificates, ahead)
+        if reasons:
+            warnings.append(f"{key} is due for renewal: {reasons}. Run the playbook rotate, and schedule it")
+    return warnings
 
 
-def _run_archive(task: ControllerTask[Options], host: HostPass) -> TaskResult:
-    """Run the module key_archive with the host's latest report on its keys, and return its result."""
-    return _run_module(task, host, "key_archive", key_archive.run, host.take_inspection("key_archive"))
-
-
-def _run_module(
-    task: ControllerTask[Options], host: HostPass, module: str, entry: Callable[..., TaskResult], *known_facts: object
-) -> TaskResult:
-    """Run another module's controller-side function ``entry`` within this task; return its result, even if it fails.
-
-    Args:
-        host: The connection to the host, with the keys that each module must process.
-        known_facts: Further arguments of ``entry``, which save it a call to the host.
-    """
-    if not host.items[module]:
-        return _SKIPPED
-    params: Any = {**task.params, "keys": host.items[module], "presume_requests": task.check_mode}
-    module_task = replace(task, params=params, send=host.bind(module))
-    return _capture_failure(lambda: entry(module_task, *known_facts))
-
-
-def _capture_failure(work: Callable[[], TaskResult | None]) -> TaskResult:
-    """Return the function's result, or a failed result for its error."""
+def _record_managed_keys(task: _Task) -> list[str]:
+    """Note in the vault which keys have certificates on this host; return a warning if that is forbidden."""
+    if task.vault is None or task.check_mode:
+        return []
+    certificate_paths = {}
+    for key, path in _list_certificate_paths(task.params["generate"]).items():
+        if not key.endswith(".next"):  # a successor that the user's own tasks prepare
+            certificate_paths[key] = path
     try:
-        return work() or {}
-    except HostFailed as error:
-        return {"changed": False, **error.result}
-    except KeyopsError as error:
-        return {"changed": False, "failed": True, "msg": str(error), "error_class": type(error).__name__}
+        managed_keys.record(task.vault, task.host, certificate_paths)
+    except VaultForbidden:
+        return [
+            "this credential may not note in the vault which keys are managed, so rotate cannot warn of those that the "
+            "inventory lacks: run the playbook keyops.lifecycle.vault again, which gives it the right"
+        ]
+    return []
 
 
-def _is_fatal(result: TaskResult) -> bool:
-    """Return whether a module's result is a failure that must stop the whole task.
-
-    The exception is an archived key that is missing from the host (KeyLost): the other keys are still processed.
-    """
-    return bool(result.get("failed")) and result.get("error_class") != KeyLost.__name__
-
-
-def _update_expected(task: ControllerTask[Options], result: TaskResult) -> ControllerTask[Options]:
+def _update_expected(task: _Task, result: TaskResult) -> _Task:
     """Return the task with its cached list of the archived keys that should be on the host brought up to date.
 
     ``result`` is that of the module that has just run, which may have changed keys or reported some as missing.
@@ -180,7 +336,7 @@ def _update_expected(task: ControllerTask[Options], result: TaskResult) -> Contr
     if task.vault is None:
         return task
     expected = task.expected
-    if result["changed"] and not task.check_mode:
+    if result.get("changed") and not task.check_mode:
         expected = None  # read it from the vault again
     if "lost_keys" not in result:
         return replace(task, expected=expected)
@@ -192,7 +348,7 @@ def _update_expected(task: ControllerTask[Options], result: TaskResult) -> Contr
 
 def _merge_archive_results(first: TaskResult, second: TaskResult) -> TaskResult:
     """Combine two results of the module key_archive into one that names each key's latest archive record."""
-    first_rows: list[archive_protocol.Row] = first["results"]
+    first_rows: list[archive_protocol.Row] = first.get("results", [])
     second_rows: list[archive_protocol.Row] = second.get("results", [])
     updated_rows = {row["key"]: row for row in second_rows if row["changed"] or row["refusal"]}
     warnings = [*first.get("warnings", ()), *second.get("warnings", ())]
@@ -208,19 +364,20 @@ def _merge_archive_results(first: TaskResult, second: TaskResult) -> TaskResult:
     return merged
 
 
-def _combine_results(step_results: Mapping[str, TaskResult]) -> TaskResult:
+def _combine_results(outcome: PassResult) -> TaskResult:
     """Return the task's result: each step's result under its name, with all diffs, warnings and failures."""
-    result: TaskResult = {"changed": any(step["changed"] for step in step_results.values())}
-    for name, step in step_results.items():
-        result[name] = dict(step)
-        result[name].pop("diff", None)
+    result: TaskResult = {"changed": any(step.get("changed") for step in outcome.steps.values())}
+    for name, step in outcome.steps.items():
+        if name in _REPORTED_STEPS:
+            result[name] = dict(step)
+            result[name].pop("diff", None)
         for member in ("diff", "warnings"):
             if step.get(member):
                 result.setdefault(member, []).extend(step[member])
     if "certified" in result:
         result["certified"].pop("msg", None)  # the task's own message repeats it
 
-    failures = _select_failures(step_results)
+    failures = _select_failures(outcome.steps.values())
     if failures:
         result["failed"] = True
         result["msg"] = ". ".join(str(failure.get("msg")) for failure in failures)
@@ -229,16 +386,15 @@ def _combine_results(step_results: Mapping[str, TaskResult]) -> TaskResult:
     return result
 
 
-def _select_failures(step_results: Mapping[str, TaskResult]) -> list[TaskResult]:
-    """Return the failed module results to report: all that stop the task, and then the first that reports missing keys.
-
-    Only the first is needed, because two modules report the same archived keys as missing from the host.
-    """
-    fatal = []
+def _select_failures(step_results: Iterable[TaskResult]) -> list[TaskResult]:
+    """Return the failed results to report. Two steps report the same lost keys, which are named once, at the end."""
+    failures = []
     lost_key_reports = []
-    for step in step_results.values():
-        if _is_fatal(step):
-            fatal.append(step)
-        elif step.get("failed"):
+    for step in step_results:
+        if step.get("error_class") == KeyLost.__name__:
             lost_key_reports.append(step)
-    return fatal + lost_key_reports[:1]
+        elif step.get("failed"):
+            failures.append(step)
+    if len(lost_key_reports) == 2 and lost_key_reports[0]["lost_keys"] == lost_key_reports[1]["lost_keys"]:
+        lost_key_reports.pop()
+    return failures + lost_key_reports

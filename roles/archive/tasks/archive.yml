@@ -8,9 +8,7 @@
       keyops.lifecycle.key_archive:
         keys: "{{ __keyops_to_archive }}"
         predecessors: true
-        keystores: >-
-          {{ keyops_keys | selectattr('key', 'defined') | selectattr('passphrase', 'defined') | map('dict2items')
-             | map('selectattr', 'key', 'in', ['key', 'passphrase', 'rotation_dir']) | map('list') | map('items2dict') | list }}
+        keystores: "{{ keyops_keys | keyops.lifecycle.declared_keystores }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"

@@ -21,11 +21,15 @@
             name: keyops.lifecycle.certify
             tasks_from: waiting.yml
           vars:
-            keyops_certify_keys: "{{ __keyops_wanted }}"
+            keyops_certify_keys: "{{ keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting) }}"
             __keyops_waiting_rows: "{{ __keyops_waiting }}"
             __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
           when: __keyops_waiting | length > 0
       always:
+        - name: Move the staged keys that have their certificates into service
+          ansible.builtin.include_tasks: staged.yml
+          when: __keyops_provisioned.staged is defined and __keyops_waiting | length > 0
+
         - name: Update the services
           ansible.builtin.include_role:
             name: keyops.lifecycle.services

@@ -14,7 +14,7 @@ argument_specs:
           - The host's keys. The table in C(docs/reference/fleet.md) explains the options of an item.
           - An item accepts C(key), C(usage), C(algorithm), C(passphrase), C(mode), C(owner), C(group), C(state),
             C(regenerate), C(lost), C(destroy_unarchived), C(archive), C(accept_declared_usage), C(certificates),
-            C(request), C(issuer), C(certificate), C(reload), C(restart), C(leaf), C(chain), C(fullchain),
+            C(request), C(issuer), C(certificate), C(reload), C(restart), C(verify), C(leaf), C(chain), C(fullchain),
             C(rotation_dir), C(reuse_key), C(split_shared), C(pin), C(unwrap), C(accept_findings), C(extractable),
             C(certificates_path), C(path), C(subject), C(subject_alt_name), C(extended_key_usage), C(extensions),
             C(certificate_authority), C(tls_feature), C(challenge_password), C(possession), C(require_receipt),

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuer_checks, issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_checks import (
     IssuerStatus,
     check_issuer,
@@ -54,7 +54,7 @@ def build_issuer(ca: CaFiles, **settings: object) -> dict:
 
 
 def check(issuer: dict, policy: object = None, decrypt: bool = True) -> None:
-    check_issuer(issuer, "authentication", policy, "/", ["web1", "ca1"], decrypt=decrypt)
+    check_issuer(issuer, "authentication", policy, "/", decrypt=decrypt)
 
 
 def order(ca: CaFiles, issuer: dict) -> issuing.IssuerReply:
@@ -123,7 +123,7 @@ def test_a_working_ca_is_neither_changed_nor_fully_validated(ca: CaFiles, monkey
     monkeypatch.setattr(key_file, "validate_and_load", pytest.fail)
     encrypt_key(ca)
     issuer = build_issuer(ca, key_passphrase="correct horse", certificate="ca.pem", crl_url=CRL_URL)
-    check_issuer(issuer, None, None, str(ca.folder), [])
+    check_issuer(issuer, None, None, str(ca.folder))
     assert sorted(path.name for path in ca.folder.iterdir()) == ["ca.key", "ca.pem"]
 
     monkeypatch.setattr(key_file, "load", pytest.fail)
@@ -136,12 +136,12 @@ def test_unwritable_default_records_are_no_error(ca: CaFiles) -> None:
     check(build_issuer(ca))
 
 
-def test_a_ca_on_another_host_must_be_in_the_inventory() -> None:
+def test_a_ca_on_a_host_that_the_inventory_lacks_causes_a_warning() -> None:
     settings = {"key": "/srv/ca.key", "certificate": "/srv/ca.pem"}
-    for host in ("ca1", "localhost"):
-        check({"authority": {**settings, "host": host}})
-    with pytest.raises(OptionError, match="not a host of the inventory"):
-        check({"authority": {**settings, "host": "ca2"}})
+    for host, warning_count in (("ca1", 0), ("localhost", 0), ("ca2", 1)):
+        issuer = {"authority": {**settings, "host": host}}
+        check(issuer)
+        assert len(issuer_checks.warn_of_unknown_host(issuer, ["ca1"])) == warning_count
 
 
 def test_the_policy_limits_days(ca: CaFiles, tmp_path: Path) -> None:

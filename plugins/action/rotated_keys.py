@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of rotated_keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    evaluate,
+    iterate_host_variables,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
+
+#: The variable in which the role rotate registers this module's result.
+_RESULT = "keyops_rotation"
+
+
+class ActionModule(LifecycleAction):
+    """Rotate the keys of a host that are due, in one task."""
+
+    argument_spec = ARGUMENT_SPEC
+    vault_guard = VaultGuard
+    accepts_missing_vault = True
+    # A host without keys is usually not contacted, and may have a connection that cannot pipeline.
+    _requires_connection = False
+
+    def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
+        self._require_pipelining()
+        return super()._call_host(params, step, relay)
+
+    def _may_create_vault(self) -> bool:
+        """Allow creating the vault only after a first task has found keys to rotate that can have none yet."""
+        previous = self._user_options.get("previous") or {}
+        return bool(previous.get("progress", {}).get("requests", {}).get("creates_vault"))
+
+    def _validate_options(self) -> dict[str, Any]:
+        """Validate the options except ``keys``, whose items the modules that use them validate."""
+        options = self._user_options
+        self._user_options = {name: value for name, value in options.items() if name != "keys"}
+        try:
+            params = super()._validate_options()
+        finally:
+            self._user_options = options
+        return {**params, "keys": options.get("keys", [])}
+
+    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
+        peers = Peers(
+            exist=bool(others),
+            list_keys=lambda: self._list_keys(others),
+            list_results=lambda: self._list_results(others),
+            have_all_answered=self._have_all_answered,
+        )
+        return rotated_keys.run(task, peers)
+
+    def _list_keys(self, hosts: list[str]) -> Iterator[str]:
+        """Yield the reference of each key that these hosts declare."""
+        for _name, variables, _own in iterate_host_variables(hosts, self._variables):
+            for item in evaluate(self._templar, variables, "keyops_keys") or ():
+                if isinstance(item, Mapping) and "key" in item:
+                    yield str(item["key"])
+
+    def _list_results(self, hosts: list[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
+        for name, variables, own in iterate_host_variables(hosts, self._variables):
+            if _RESULT in own:
+                yield name, variables[_RESULT]
+
+    def _have_all_answered(self) -> bool:
+        """Return whether this is the play's last batch, and every other host with keys has a result."""
+        variables = self._variables
+        all_hosts = variables.get("ansible_play_hosts_all")
+        if not all_hosts:
+            return True
+        if all_hosts[-1] not in variables["ansible_play_batch"]:
+            return False
+        others = [name for name in variables["ansible_play_hosts"] if name != variables["inventory_hostname"]]
+        hosts = iterate_host_variables(others, variables)
+        return all(_RESULT in own or "keyops_keys" not in own for _name, _variables, own in hosts)

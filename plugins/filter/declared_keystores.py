@@ -1,0 +1,51 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List the declared keys that may be keystores, for key_archive."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: declared_keystores
+short_description: List the declared keys that may be keystores, for key_archive
+version_added: 1.1.0
+description:
+  - Returns the path and passphrase of each key that has a passphrase, so that a keystore among them does not prevent
+    archiving the keys next to it.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description: A list like C(keyops_keys).
+    type: list
+    elements: dict
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Archive the nonsigning keys
+  keyops.lifecycle.key_archive:
+    keys: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') }}"
+    keystores: "{{ keyops_keys | keyops.lifecycle.declared_keystores }}"
+    key_owner: mail.example.com
+    recovery_groups: "{{ keyops_recovery_groups }}"
+    vault: "{{ keyops_vault }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The list for the option C(keystores) of M(keyops.lifecycle.key_archive).
+  type: list
+  elements: dict
+"""
+
+from collections.abc import Callable
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.declared_keystores import list_keystores
+
+
+class FilterModule:
+    """Register the filter with Ansible."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"declared_keystores": list_keystores}

@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Describe the keys that wait for an issuer's tasks in the format of keyops_keys."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: waiting_keys
+short_description: Describe the keys that wait for an issuer's tasks in the format of keyops_keys
+version_added: 1.1.0
+description:
+  - A successor and a staged key have other paths than their item. This filter returns an item with those paths for each
+    CSR that waits. Results cannot contain the items themselves, which may have secrets.
+  - The roles P(keyops.lifecycle.provision#role) and P(keyops.lifecycle.rotate#role) use this filter.
+author: keyops.lifecycle maintainers (@keyops)
+positional: rows, issuer
+options:
+  _input:
+    description: A list like C(keyops_keys).
+    type: list
+    elements: dict
+    required: true
+  rows:
+    description: The CSRs that wait, as M(keyops.lifecycle.provisioned_keys) returns them.
+    type: list
+    elements: dict
+    required: true
+  issuer:
+    description: The issuer of the keys that name none.
+    type: dict
+"""
+
+EXAMPLES = r"""
+- name: List the keys that wait for a certificate
+  ansible.builtin.debug:
+    msg: "{{ keyops_keys | keyops.lifecycle.waiting_keys(provisioned.certified.waiting) | map(attribute='key') }}"
+"""
+
+RETURN = r"""
+_value:
+  description: One item for each row.
+  type: list
+  elements: dict
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_waiting_item
+
+
+def waiting_keys(
+    keys: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], issuer: object = None
+) -> list[dict[str, Any]]:
+    """Return the item of each key whose CSR waits, with the paths that its row has."""
+    declared = {item["key"]: item for item in keys}
+    return [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
+
+
+class FilterModule:
+    """Register the filter with Ansible."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"waiting_keys": waiting_keys}

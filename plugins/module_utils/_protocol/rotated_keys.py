@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of rotated_keys, and its one step, which is a batch of other modules' steps."""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import CriteriaOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply, ModuleStep
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+
+class Options(CriteriaOptions, StateDirOptions, PolicyOptions):
+    """The module's options. Hosts get the keys in the relay, each step only those that it needs."""
+
+    keys: list[dict[str, Any]]
+    issuer: dict[str, Any] | None
+    only: list[str]
+    compromised: list[str]
+    exports: list[dict[str, Any]]
+    key_owner: str | None
+    minimum_threshold: int
+    on_refusal: str
+    certify_tasks: str | None
+    notify_tasks: str | None
+    handlers: bool
+    previous: dict[str, Any] | None
+
+
+class KeyStep(ModuleStep):
+    """One step of another module, with that module's options."""
+
+    options: dict[str, Any]
+
+
+class WatchedKey(TypedDict):
+    """A key whose files no other run may have changed since this run last saw them."""
+
+    key: str
+    certificate: str | None
+    request: str | None
+    rotation_dir: str | None
+    #: As the last call has returned it; None in the first call.
+    fingerprint: str | None
+
+
+class BatchRequest(TypedDict):
+    """The work of one call."""
+
+    watched: list[WatchedKey]
+    #: They run in order, up to the first failure.
+    steps: list[KeyStep]
+    #: They run afterwards, change nothing, and do not depend on each other.
+    inspections: list[KeyStep]
+
+
+class BatchReply(TypedDict):
+    """The outcome of one call."""
+
+    #: The watched keys that have changed. If there is any, no step has run.
+    overtaken: list[str]
+    #: By key reference.
+    fingerprints: dict[str, str]
+    replies: list[ModuleReply]
+    inspections: list[ModuleReply]
+
+
+BATCH: Step[BatchRequest, BatchReply, None] = Step("steps")
+#: The one step that is no other module's. The request has certificate paths by key reference. The reply has, for each
+#: of those keys that exists, its certificates as PEM.
+CERTIFICATES: Step[dict[str, str], dict[str, str], None] = Step("certificates")

@@ -1,0 +1,78 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check that a new key can be certified before it is generated, and move a completed combined file into service."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
+
+
+def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
+    """Return the missing keys that must not be generated yet. A lost key is not among them: private_key reports it."""
+    missing = [check for check in checks if _is_missing(check)]
+    if not missing:
+        return []
+
+    lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in missing])
+    # Generating a key creates its directory, which may be the parent of another file's directory.
+    key_directories = {os.path.dirname(check["key"]) for check in missing}
+    held = []
+    for check in missing:
+        if check["key"] in lost:
+            continue
+        try:
+            _check_targets(check, key_directories)
+        except FileError as error:
+            held.append(HeldKey(key=check["key"], error={"class": type(error).__name__, "message": str(error)}))
+            continue
+        if check["hold"]:
+            held.append(HeldKey(key=check["key"], error=None))
+    return held
+
+
+def _is_missing(check: NewKeyCheck) -> bool:
+    """Return whether the key has yet to be generated. A key on a token counts as missing until it has a CSR."""
+    path = check["request"] if reference.is_token(check["key"]) else check["key"]
+    return not os.path.lexists(path)
+
+
+def _check_targets(check: NewKeyCheck, key_directories: set[str]) -> None:
+    """Raise FileError if the key's CSR or certificate could not be written. Their modules refuse relative paths."""
+    for path in (check["request"], check["certificate"]):
+        directory = os.path.dirname(path)
+        if os.path.isabs(path) and os.path.dirname(directory) not in key_directories:
+            safe_files.check_target(path)
+
+
+def create_directories(paths: Sequence[str]) -> None:
+    """Create each ``rotation_dir`` that is missing, so that a key can be staged in a subdirectory of it."""
+    for path in paths:
+        safe_directories.create_if_missing(path)
+
+
+def publish(final_paths: Mapping[str, str]) -> None:
+    """Move each staged file to its final path, and remove its directory if that is empty.
+
+    Raises:
+        KeyExists: Another process has created a file at the final path.
+    """
+    # Not at the top: few runs stage a key.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+
+    for staged_path, final_path in final_paths.items():
+        if os.path.lexists(final_path):
+            raise KeyExists(
+                f"{final_path}: another process has put a key there meanwhile. Remove the unused key {staged_path}"
+            )
+        rotation_files.move(staged_path, final_path)
+        with contextlib.suppress(OSError):  # another key is still staged there
+            os.rmdir(os.path.dirname(staged_path))

@@ -1,0 +1,146 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Observe a key's services after their notification, and restore what they had before if they reject the key.
+
+Only a signing key in a file is restored: data may already be encrypted to a new decryption key, and a token has no way
+back. The controller decides the rest, because it knows the bans and revocations (service_outcomes.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+    certificate_restore,
+    served_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
+    Confirmation,
+    ConfirmationRow,
+    KeyItem,
+    Previous,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    key_restore,
+    rotation_lock,
+    served_keys,
+    served_notes,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
+
+#: The most keys that are verified at once. A failing check lasts as long as its timeout.
+_MAX_THREADS = 32
+#: In seconds. A service may not be configured for its first certificate yet, so that check only warns, and is short.
+_FIRST_TIMEOUT = 5
+
+
+def confirm(
+    items: Sequence[KeyItem], confirmations: dict[str, Confirmation], state_dir: str, warnings: list[str]
+) -> list[ConfirmationRow]:
+    """Verify the services of the notified keys, and record the versions that they have loaded."""
+
+    def confirm_one(item: KeyItem) -> ConfirmationRow:
+        return _verify(served_keys.read(item, state_dir), confirmations[item["key"]], state_dir, warnings)
+
+    with ThreadPoolExecutor(_MAX_THREADS) as pool:
+        rows = list(pool.map(confirm_one, items))
+
+    with rotation_lock.hold(state_dir, check_mode=False):
+        for item, row in zip(items, rows):
+            _conclude(served_keys.read(item, state_dir), confirmations[item["key"]], row, state_dir)
+    return rows
+
+
+def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings: list[str]) -> ConfirmationRow:
+    """Run a key's option ``verify``, if the controller asks for that, and return the key's row."""
+    item = key.item
+    row = ConfirmationRow(key=item["key"], is_same_version=True, problem=None, previous=None, obstacle=None)
+    verify = item["verify"]
+    if not verify or not confirmation["verify"] or key.version != confirmation["version"]:
+        return row
+
+    note = served_notes.read(state_dir, item["key"])
+    is_first = note is None or not note.key_id
+    if is_first:
+        verify = {**verify, "timeout": min(verify["timeout"], _FIRST_TIMEOUT)}
+    environment = {"KEYOPS_KEY": item["key"].partition("?")[0], "KEYOPS_CERTIFICATE": item["certificate"] or ""}
+    problem = served_certificates.find_problem(verify, key.ders[0] if key.ders else None, environment)
+    if problem and is_first:
+        warnings.append(
+            f"{item['key']}: its first certificate is not served yet ({problem}). Configure the service to use it, or "
+            "correct verify: a renewal fails if this check does"
+        )
+    else:
+        row["problem"] = problem
+    return row
+
+
+def _conclude(key: ServedKey, confirmation: Confirmation, row: ConfirmationRow, state_dir: str) -> None:
+    """Record that the services have the key, or add to its row what could be restored."""
+    if key.version != confirmation["version"]:
+        row["is_same_version"] = False
+    elif confirmation["succeeded"] and not row["problem"]:
+        served_notes.write(state_dir, key.item["key"], ServedNote(key.key_id, key.version))
+    else:
+        try:
+            row["previous"] = _find_previous(key, state_dir)
+        except KeyopsError as error:
+            row["obstacle"] = str(error)
+
+
+def _find_previous(key: ServedKey, state_dir: str) -> Previous:
+    """Return what the services had before this key or certificate, or raise an error that says why it is gone."""
+    item = key.item
+    if reference.is_token(item["key"]) or key.usage not in SIGNING:
+        raise StateError("only signing keys in files are restored")
+
+    previous_key = key_restore.find_previous(item, state_dir)
+    if previous_key:
+        return _describe(previous_key.key_id, previous_key.certificates)
+
+    certificates = certificate_restore.find_previous(_to_certificate_item(item), state_dir) if key.certificate else ()
+    previous = _describe(key.key_id, certificates)
+    note = served_notes.read(state_dir, item["key"])
+    if not certificates or (note and note.version not in ("", previous["version"])):
+        raise StateError("this host does not have what the services used before")
+    return previous
+
+
+def _describe(key_id: str, certificates: Sequence[bytes]) -> Previous:
+    text = b"".join(pem.write("CERTIFICATE", der) for der in certificates).decode()
+    return Previous(key_id=key_id, version=served_notes.compute_version(key_id, certificates), certificate=text)
+
+
+def _to_certificate_item(item: KeyItem) -> certificate_restore.Item:
+    return certificate_restore.Item(
+        key=item["key"], passphrase=item["passphrase"], certificate=item["certificate"] or ""
+    )
+
+
+def restore(item: KeyItem, version: str, state_dir: str, warnings: list[str]) -> None:
+    """Put the previous version back in the key's files. Its services remain pending.
+
+    Raises:
+        KeyopsError: That version cannot be restored.
+    """
+    with rotation_lock.hold(state_dir, check_mode=False):
+        key = served_keys.read(item, state_dir)
+        previous = _find_previous(key, state_dir)
+        if previous["version"] != version:
+            raise StateError("another process has changed the key's files meanwhile")
+
+        note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
+        served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True))
+        if previous["key_id"] != key.key_id:
+            key_restore.restore(item, state_dir)
+            return
+        certificate_restore.restore(_to_certificate_item(item), state_dir)
+        advice = certificate_restore.describe_rejected(_to_certificate_item(item), state_dir)
+        warnings.append(f"{item['key']}: {advice}")

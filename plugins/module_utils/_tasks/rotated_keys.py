@@ -1,0 +1,88 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The host side of rotated_keys: run steps of several modules in one process, unless another run has intervened.
+
+Each call holds the rotation lock, and first compares the files of its keys with what the run's last call has left. If
+they differ, another run has overtaken this one, and nothing is done. A run's first call only inspects, and needs no
+lock: its fingerprints are taken first, so the next call notices any change during the inspection.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_lock
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import provisioned_keys
+
+_Task = HostTask[protocol.Options]
+
+
+def run(task: _Task) -> FlowResult[protocol.BatchReply, None]:
+    """Run the batch that the controller has sent, and return the replies."""
+    request = task.read_relay(protocol.BATCH)
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    watched = request["watched"]
+    is_first_call = not any(key["fingerprint"] for key in watched)
+    reply = protocol.BatchReply(overtaken=[], fingerprints={}, replies=[], inspections=[])
+
+    with rotation_lock.hold(state_dir, task.check_mode or is_first_call):
+        reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
+        for key in watched:
+            if key["fingerprint"] not in (None, reply["fingerprints"][key["key"]]):
+                reply["overtaken"].append(key["key"])
+        if reply["overtaken"]:
+            return FlowResult(False, [], relay=reply)
+
+        changed = False
+        for step in request["steps"]:
+            step_reply = _run_step(task, step)
+            reply["replies"].append(step_reply)
+            if step_reply.get("failed"):
+                break
+            if step_reply["changed"] and not step["predict"]:
+                changed = True
+        reply["inspections"] = [_run_step(task, step) for step in request["inspections"]]
+        if not is_first_call:
+            reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
+    return FlowResult(changed, [], relay=reply)
+
+
+def _compute_fingerprints(watched: Sequence[protocol.WatchedKey], state_dir: str) -> dict[str, str]:
+    return {key["key"]: rotation_lock.compute_fingerprint(key, state_dir) for key in watched}
+
+
+def _run_step(task: _Task, step: protocol.KeyStep) -> ModuleReply:
+    return provisioned_keys.run_step(task, step, step["options"], _load_flow(step["module"]))
+
+
+def _load_flow(module: str) -> provisioned_keys.Flow:
+    """Import and return the named module's ``run`` function."""
+    # Imported here, so that a call loads only the flows of its steps.
+    if module == "key_rotation":
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_rotation
+
+        return key_rotation.run
+    if module == "key_export_info":
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export_info
+
+        return key_export_info.run
+    if module == "rotated_keys":
+        return _read_certificates
+    return provisioned_keys.load_flow(module)
+
+
+def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:
+    """Return the certificates of the keys that still exist. A key on a token counts while it has a certificate."""
+    existing = {}
+    for key, certificate in task.read_relay(protocol.CERTIFICATES).items():
+        if os.path.lexists(certificate if reference.is_token(key) else key):
+            existing[key] = certificate
+    return FlowResult(False, [], relay=provisioned_keys.read_certificates(existing, {}))

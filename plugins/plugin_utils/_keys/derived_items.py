@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Derive the items of a key's successor and predecessors from the key's own item."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
+    RotationPaths,
+    build_base_path,
+    build_successor_name,
+)
+
+#: The options that a successor does not inherit.
+_NOT_INHERITED = ("regenerate", "certificate", "certificates")
+#: The options of a key that also apply to its old keys.
+_INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
+
+
+def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
+    """Return the inventory entry for the new key of a rotation, with its own key, CSR and certificate paths.
+
+    Args:
+        item: The inventory entry of the current key, whose other options are copied.
+        row: The current key's result from the module key_rotation_info.
+        certificate: The path of the current key's certificate, if it has one.
+    """
+    successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
+    successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
+    files = RotationPaths(
+        key=item["key"],
+        certificate=certificate,
+        request=item.get("request", {}).get("path"),
+        rotation_dir=item.get("rotation_dir"),
+    )
+    if "request" in item:
+        successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
+    if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
+        successor["sealed"] = False  # it gets its label later
+    if certificate:
+        successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
+    return successor
+
+
+def build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
+    """Return the ``state: absent`` entry with which the module private_key deletes an old key after a rotation.
+
+    ``old`` describes the old key. ``item`` is the current key's inventory entry, whose passphrase, PIN and usage apply.
+    """
+    removed = {"key": old["key"], "state": "absent"}
+    for name in _INHERITED:
+        if item.get(name) is not None:
+            removed[name] = item[name]
+    if old.get("expendable"):
+        removed["destroy_unarchived"] = True
+    if item.get("certificate") == item["key"]:
+        removed["certificate"] = old["key"]
+    if certificates := _list_evidence(old, item):
+        removed["certificates"] = certificates
+    return removed
+
+
+def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]:
+    """Return the paths at which certificates and CSRs of an old key may be stored after a key rotation.
+
+    These files show how the key was used, which is checked before it is deleted. ``old`` has the old key's location and
+    ID. ``item`` is the current key's inventory entry, from whose paths the result is derived.
+    """
+    request = item.get("request")
+    files: rotation_files.RotationPaths = {
+        "key": item["key"],
+        "certificate": item.get("certificate"),
+        "request": request.get("path") if isinstance(request, Mapping) else request,
+        "rotation_dir": item.get("rotation_dir"),
+    }
+    key_id = old.get("key_id") or ""
+    if key_id and key_id[:16] in old["key"]:
+        return rotation_files.list_old_public_files(files, key_id)
+    public = rotation_files.list_public_file_options(files)
+    if old["key"].endswith(".next"):
+        return [rotation_files.build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
+    paths = [rotation_files.get_path(files, option) for option in public]
+    return [*paths, *item.get("certificates", ())]
+
+
+def build_waiting_item(item: Mapping[str, Any], row: Mapping[str, Any], issuer: object) -> dict[str, Any]:
+    """Return the item of the key, successor or staged key whose CSR a waiting row of key_certificate describes."""
+    waiting = dict(item)
+    if row["key"] != item["key"]:
+        waiting = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
+        waiting["key"] = row["key"]
+        waiting["place"] = item["key"]
+    if row["key"] != item["key"] and row["certificate"] == row["key"]:
+        waiting.pop("rotation_dir", None)  # a staged key is already below it
+    waiting["certificate"] = row["certificate"]
+    waiting["request"] = {**item["request"], "path": row["path"]}
+    if issuer:
+        waiting.setdefault("issuer", issuer)
+    for name in ("renew", "replaces"):
+        if row.get(name):
+            waiting[name] = row[name]
+    return waiting

@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of certificates that are due for renewal, where the run does not renew them itself."""
+
+from __future__ import annotations
+
+import datetime
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    VaultFacts,
+)
+
+
+def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta) -> str | None:
+    """Return why a key's certificate is due, or an empty string if it is not.
+
+    Args:
+        certificates: The certificate and its chain as PEM. If they are unreadable, the result is None.
+    """
+    try:
+        installed = issued.read(certificates)
+        not_before, not_after = installed.validity
+    except (CertificateRefused, FormatError):
+        return None
+
+    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed))
+    host = HostFacts(key_id=installed.facts.key_id, certificate=certificate)
+    plan = key_plans.plan_key(KeyOptions(key), host, VaultFacts(), Criteria(times.now(), ahead))
+    return plan.describe_reasons()
+
+
+def _find_chain_expiry(installed: issued.IssuedCertificate) -> datetime.datetime | None:
+    """Return the earliest expiry among the certificate's issuers."""
+    if len(installed.chain) == 1:
+        return None
+    parts = certificate_reading.parse(installed.pem.encode(), "the certificate file")
+    expiry_times = []
+    for issuer in ca_replies.build_path(parts, installed.facts.key_id)[1:]:
+        not_after = describe.describe_certificate(issuer)["not_after"]
+        if not_after:
+            expiry_times.append(times.parse(not_after))
+    return min(expiry_times, default=None)

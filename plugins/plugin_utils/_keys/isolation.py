@@ -1,0 +1,193 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run a module's entry file for a list of keys, so that one key's problem does not block the others.
+
+The modules check all keys before they change any, and fail as a whole. Their steps can be repeated, so a failed list
+is split until the keys with a problem are known. That costs further calls only in a run that fails anyway.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+
+#: An item of any module's option ``keys``.
+Item = Mapping[str, Any]
+ErrorClasses = tuple[type[_errors.KeyopsError], ...]
+
+#: The errors that no key can escape.
+HOST_WIDE: ErrorClasses = (
+    _errors.VaultError,
+    _errors.HostRefused,
+    _errors.MissingLibrary,
+    _errors.AnsibleNotKnown,
+    _errors.DigestMismatch,
+    _errors.PolicyError,
+)
+
+
+@dataclass
+class IsolatedResult:
+    """The outcome of one module for a list of keys.
+
+    Attributes:
+        result: The module's result, combined from all attempts.
+        errors: By key reference, the problem of each key that has failed.
+        is_fatal: The failure is not that of a key, so the task must stop.
+    """
+
+    result: TaskResult
+    errors: dict[str, ErrorRow] = field(default_factory=dict)
+    is_fatal: bool = False
+
+
+@dataclass
+class PassResult:
+    """The outcome of several modules in one pass.
+
+    Attributes:
+        steps: Each step's result, by its name in the return values.
+        errors: By key reference, the first problem of each key that has failed.
+        fatal: The failed result that has stopped the pass, if any.
+    """
+
+    steps: dict[str, TaskResult] = field(default_factory=dict)
+    errors: dict[str, ErrorRow] = field(default_factory=dict)
+    fatal: TaskResult | None = None
+
+    def add(self, name: str, outcome: IsolatedResult) -> None:
+        """Record the outcome of a step."""
+        self.steps[name] = outcome.result
+        self.errors = {**outcome.errors, **self.errors}
+        if outcome.is_fatal:
+            self.fatal = outcome.result
+
+
+def build_error_row(error: _errors.KeyopsError) -> ErrorRow:
+    """Return the class and message of an error."""
+    return {"class": type(error).__name__, "message": str(error)}
+
+
+def build_failure(errors: Mapping[str, ErrorRow]) -> TaskResult:
+    """Return the members of a failed result that names each of these keys; keys with the same message share it."""
+    keys_by_message: dict[str, list[str]] = {}
+    for key, error in errors.items():
+        keys_by_message.setdefault(error["message"], []).append(key)
+
+    messages = []
+    for message, keys in keys_by_message.items():
+        unnamed = [key for key in keys if key not in message]
+        messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
+    first_error = next(iter(errors.values()))
+    return {"failed": True, "msg": ". ".join(messages), "error_class": first_error["class"]}
+
+
+def capture_failure(work: Callable[[], TaskResult | None]) -> TaskResult:
+    """Return the function's result, or a failed result for its error."""
+    try:
+        return work() or {}
+    except HostFailed as error:
+        return {"changed": False, **error.result}
+    except _errors.KeyopsError as error:
+        return {"changed": False, "failed": True, "msg": str(error), "error_class": type(error).__name__}
+
+
+def has_error_class(result: TaskResult, classes: ErrorClasses) -> bool:
+    """Return whether a result names one of these error classes, or a subclass."""
+    error_class = getattr(_errors, str(result.get("error_class")), None)
+    return isinstance(error_class, type) and issubclass(error_class, classes)
+
+
+def run_isolated(
+    items: Sequence[Item], work: Callable[[Sequence[Item]], TaskResult], fatal: ErrorClasses = HOST_WIDE
+) -> IsolatedResult:
+    """Call ``work`` for the items, and again for parts of them if it fails.
+
+    A failure without an error class, such as that of a killed module, is fatal too.
+    """
+    attempts = []
+    failures: list[TaskResult] = []
+    errors: dict[str, ErrorRow] = {}
+    batches = [list(items)]
+    while batches:
+        batch = [item for item in batches.pop() if item["key"] not in errors]
+        if not batch:
+            continue
+        result = capture_failure(partial(work, batch))
+        attempts.append(result)
+        if not result.get("failed"):
+            continue
+        if "error_class" not in result or has_error_class(result, fatal):
+            return IsolatedResult(_combine(attempts, [result, *failures]), errors, is_fatal=True)
+
+        blamed = _blame(result, batch, items)
+        if not blamed:
+            middle = len(batch) // 2
+            batches += [batch[middle:], batch[:middle]]
+            continue
+        errors = {**blamed, **errors}
+        failures.append(result)
+        if "lost_keys" not in result:  # a module finishes the other keys before it reports a lost one
+            batches.append(batch)
+    return IsolatedResult(_combine(attempts, failures), errors)
+
+
+def _blame(result: TaskResult, batch: Sequence[Item], all_items: Sequence[Item]) -> dict[str, ErrorRow]:
+    """Return the keys that a failed result is known to be about; none if the batch must be split to tell."""
+    error: ErrorRow = {"class": result["error_class"], "message": str(result.get("msg"))}
+    if "lost_keys" in result:
+        return dict.fromkeys(result["lost_keys"], error)
+    if has_error_class(result, (_errors.WrongPin,)):  # another attempt could lock the token
+        on_tokens = [item["key"] for item in all_items if is_token(item["key"])]
+        return dict.fromkeys(on_tokens or [item["key"] for item in batch], error)
+    if len(batch) == 1:
+        return {batch[0]["key"]: error}
+
+    keys = {item["key"] for item in batch}
+    refusals = {}
+    for row in result.get("results") or ():
+        if row.get("refusal") and row["key"] in keys:
+            refusals[row["key"]] = row["refusal"]
+    return refusals
+
+
+def _combine(attempts: Sequence[TaskResult], failures: Sequence[TaskResult]) -> TaskResult:
+    """Return one result for all attempts. Only ``failures`` count as failed; the others were repeated in parts."""
+    if len(attempts) == 1:
+        return attempts[0]
+
+    rows: dict[str, Mapping[str, Any]] = {}
+    diff = []
+    warnings: list[str] = []
+    lost_keys = {}
+    for attempt in attempts:
+        for row in attempt.get("results") or ():
+            if not rows.get(row["key"], {}).get("changed"):  # a later attempt finds the change already made
+                rows[row["key"]] = row
+        diff += [entry for entry in attempt.get("diff", ()) if entry not in diff]
+        warnings += attempt.get("warnings") or ()
+        lost_keys.update(attempt.get("lost_keys", {}))
+
+    result: TaskResult = {
+        "changed": any(attempt.get("changed") for attempt in attempts),
+        "results": list(rows.values()),
+        "diff": diff,
+        "warnings": list(dict.fromkeys(warnings)),
+    }
+    if lost_keys:
+        result["lost_keys"] = lost_keys
+    if failures:
+        result["failed"] = True
+        result["msg"] = ". ".join(dict.fromkeys(str(failure.get("msg")) for failure in failures))
+        if "error_class" in failures[0]:
+            result["error_class"] = failures[0]["error_class"]
+    return result

@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Look after the issuers of a host's keys in every rotation: renew their CRLs, and announce their own expiry."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
+
+Issuer = Mapping[str, Any]
+
+
+@dataclass
+class Upkeep:
+    """What is known about the issuers, and what was done.
+
+    Attributes:
+        not_after: By key reference, the earliest expiry in the chain of the key's issuer, if it is known.
+        renewed_crls: The paths of the CRLs that were renewed, or would be.
+        errors: By the CA's certificate, why its CRL could not be renewed.
+        needs_task: Whether a CA is on a token or another host, where only a task can renew its CRL.
+    """
+
+    not_after: dict[str, datetime.datetime | None] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+    renewed_crls: list[str] = field(default_factory=list)
+    errors: dict[str, ErrorRow] = field(default_factory=dict)
+    needs_task: bool = False
+
+
+def inspect(issuers_by_key: Mapping[str, Issuer], playbook_dir: str, now: datetime.datetime) -> Upkeep:
+    """Find when each issuer's own chain expires."""
+    upkeep = Upkeep()
+    for issuer, keys in _group_keys(issuers_by_key):
+        status = issuer_checks.inspect_issuer(issuer, playbook_dir, now)
+        upkeep.warnings += status.warnings
+        upkeep.not_after.update(dict.fromkeys(keys, status.not_after))
+    return upkeep
+
+
+def renew_crls(upkeep: Upkeep, issuers_by_key: Mapping[str, Issuer], playbook_dir: str, check_mode: bool) -> None:
+    """Renew the CRLs that are due, and add the outcome to ``upkeep``."""
+    for issuer, _keys in _group_keys(issuers_by_key):
+        if issuer_checks.needs_crl_task(issuer):
+            upkeep.needs_task = True
+            continue
+        try:
+            path = issuer_checks.renew_crl(issuer, playbook_dir, check_mode)
+        except KeyopsError as error:
+            _kind, settings = issuers.split_issuer(issuer)
+            upkeep.errors[str(settings["certificate"])] = build_error_row(error)
+            continue
+        if path:
+            upkeep.renewed_crls.append(path)
+
+
+def _group_keys(issuers_by_key: Mapping[str, Issuer]) -> list[tuple[Issuer, list[str]]]:
+    """Return each distinct issuer with its keys."""
+    groups: list[tuple[Issuer, list[str]]] = []
+    for key, issuer in issuers_by_key.items():
+        keys = next((keys for other, keys in groups if other == issuer), None)
+        if keys is None:
+            groups.append((issuer, [key]))
+        else:
+            keys.append(key)
+    return groups

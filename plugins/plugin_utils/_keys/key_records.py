@@ -1,0 +1,84 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read what the vault's records say about a host's keys: their age, and which are archived or banned."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class KeyRecords:
+    """The vault's facts about a host's keys; empty without a vault.
+
+    Attributes:
+        generation_times: By key ID, the time of the key's first record.
+        archived: The IDs of the keys with any archive record, valid or not. None of them is destroyed as a signing key.
+        ban_times: By key ID, when the key was banned as compromised.
+    """
+
+    generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
+    archived: frozenset[str] = frozenset()
+    ban_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
+
+
+def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:
+    """Return the vault's facts about keys of a host.
+
+    A key's age comes from the archive record that this host's receipt names, or from the signing register. Other
+    records are ignored, because many hosts can write to the vault.
+
+    Args:
+        sealed_keys: By key ID, the digest of the sealed key in the host's receipt, or None without a receipt.
+    """
+    if vault is None or not sealed_keys:
+        return KeyRecords()
+
+    revisions = records.read_revisions(vault, sealed_keys)
+    register_entries = vault.read(paths.signing_key(key_id) for key_id in sealed_keys)
+    generation_times = {}
+    for key_id, sealed_key in sealed_keys.items():
+        recorded_times = _list_archived_times(revisions[key_id], host, sealed_key)
+        registered_time = _read_registered_time(register_entries.get(paths.signing_key(key_id)))
+        if registered_time:
+            recorded_times.append(registered_time)
+        if recorded_times:
+            generation_times[key_id] = min(recorded_times)
+
+    archived = frozenset(key_id for key_id, series in revisions.items() if series)
+    return KeyRecords(generation_times, archived, bans.read_times(vault, sealed_keys))
+
+
+def _list_archived_times(
+    revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
+) -> list[datetime.datetime]:
+    """Return the creation times of this host's revisions that name this sealed key."""
+    creation_times = []
+    for revision in revisions:
+        if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
+            creation_times.append(times.parse(revision.created))
+    return creation_times
+
+
+def _read_registered_time(entry: bytes | None) -> datetime.datetime | None:
+    """Return the creation time in an entry of the signing register, or None if the entry is missing or invalid."""
+    if not entry:
+        return None
+    try:
+        value = canonical.loads(entry)
+        if not isinstance(value, Mapping):
+            return None
+        return times.parse(str(value.get("created")))
+    except FormatError:
+        return None

@@ -1,0 +1,43 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Select the declared keys that a policy requires to be archived."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+
+
+def list_required(
+    keys: list[dict[str, Any]], policy: object, recovery_groups: Sequence[object] | None
+) -> list[dict[str, Any]]:
+    """Return the present keys that must be archived; with ``recovery_groups``, only those that would not be.
+
+    Raises:
+        OptionError, PolicyError: An item or the policy is invalid.
+    """
+    # Not at the top: the policy code would add about 50 ms to every run.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+
+    rules = policy_loading.load_policy(policy).rules
+    required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
+    typed.require_keys(keys)
+
+    selected = []
+    for item in keys:
+        key = typed.normalize_declared_key(item)
+        if key.get("usage") not in required or key.get("state", "present") != "present":
+            continue
+        if not (recovery_groups and typed.is_archived(key)):
+            selected.append(item)
+    return selected
+
+
+def _requires_archiving(rules: Mapping[str, Any]) -> bool:
+    """Return whether the policy rules for one key usage include an enforced rule ``archive: required``."""
+    rule = rules.get("archive")
+    return rule is not None and rule.enforced and rule.value == "required"

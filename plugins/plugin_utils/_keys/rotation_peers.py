@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Compare a host with the other hosts of its play, to find mistyped names and copies of keys that are not archived."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+
+
+@dataclass(frozen=True)
+class Peers:
+    """The other hosts of the play. Their variables are read only if a check needs them.
+
+    Attributes:
+        exist: Whether there is any.
+        list_keys: Yields the references of their declared keys.
+        list_results: Yields the name and the latest result of rotated_keys of each that has one.
+        have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
+    """
+
+    exist: bool = False
+    list_keys: Callable[[], Iterable[str]] = tuple
+    list_results: Callable[[], Iterable[tuple[str, Mapping[str, Any]]]] = tuple
+    have_all_answered: Callable[[], bool] = lambda: True
+
+
+def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:
+    """Raise OptionError if ``only`` has a path that no host of the play declares."""
+    missing = set(only).difference(declared)
+    known = set(declared)
+    if not missing:
+        return
+    for key in peers.list_keys():
+        known.add(key)
+        missing.discard(key)
+        if not missing:
+            return
+    raise OptionError(
+        f"keyops_rotate_only: keyops_keys has no key file {', '.join(list_unknown(only, known))}. Give the paths "
+        "exactly as in keyops_keys."
+    )
+
+
+def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Iterable[str], peers: Peers) -> None:
+    """Raise OptionError if the user has named a key ID that neither the vault nor any host of the play knows."""
+    if all(is_known_by_id.values()) or not peers.have_all_answered():
+        return
+    known = {key_id for key_id, is_known in is_known_by_id.items() if is_known}
+    known.update(own_key_ids)
+    for _host, result in peers.list_results():
+        known.update(key_id for key_id, is_known in result.get("key_ids", {}).items() if is_known)
+        known.update(row["key_id"] for row in result.get("results", ()) if row["key_id"])
+    unknown = list_unknown(is_known_by_id, known)
+    if unknown:
+        raise OptionError(
+            f"keyops_rotate_key_ids: neither a host of this play nor the vault has the key {', '.join(unknown)}. "
+            "Correct the ID."
+        )
+
+
+def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
+    """Return, by key ID, the other hosts that had one of these keys, in use or as an old key, when the play began."""
+    using: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
+    replaced: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
+    for host, result in peers.list_results():
+        for row in result.get("results", ()):
+            using.get(row["key_id"], set()).add(host)
+            for old in row["old"]:
+                replaced.get(old["key_id"], set()).add(host)
+
+    sharers = {}
+    for key_id in key_ids:
+        if using[key_id] or replaced[key_id]:
+            sharers[key_id] = Sharers(tuple(sorted(using[key_id])), tuple(sorted(replaced[key_id] - using[key_id])))
+    return sharers

@@ -1,0 +1,168 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The step of rotated_keys that spends: it generates, archives and certifies successors, and renews certificates.
+
+What can be known beforehand is checked first, in check mode too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import first_certificates, rotation_steps
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_items import ModuleLists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_modules import Modules
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
+
+#: The modules that call the host, in their order.
+_MODULES = ("private_key", "key_archive", "csr", "key_certificate")
+
+
+def prepare(state: RotationState, modules: Modules) -> None:
+    """Prepare the successors, and renew the certificates of the keys that stay.
+
+    A successor that is ready takes part too, since its CSR may have changed in the inventory.
+    """
+    lists = {}
+    for key in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.SWITCH):
+        if state.progress.of(key.key).asked:
+            _evaluate_tasks(state, key)
+        elif key.key not in state.prepared:
+            lists[key.key] = rotation_steps.build_lists(state, key)
+    _check_before_spending(state, modules, lists)
+    keys = state.list_open(lists)
+    if not keys:
+        return
+
+    planned = [state.planned[key] for key in keys]
+    state.prepared.update(keys)
+    _correct_locations(state, planned)
+    items = _concatenate([lists[key] for key in keys])
+    old_items = state.items.list_archive_items(key.key for key in planned if key.plan.step is not NextStep.CERTIFY)
+
+    state.begin_step(keys, last_module=[module for module in _MODULES if items[module]][-1])
+    rotation_steps.attach_archive_facts(state, old_items, is_stable=True)
+    outcome = modules.provision(items)
+    for result in outcome.steps.values():
+        state.absorb(result)
+    if outcome.fatal:
+        raise HostFailed(outcome.fatal)
+    _record_outcome(state, planned, outcome)
+
+    # If an old key is refused, its successor is the remedy.
+    rotation_steps.archive(state, modules, old_items, skips_refused=True)
+    state.end_step(keys)
+
+
+def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
+    items: ModuleLists = {module: [] for module in (*_MODULES, "key_services")}
+    for key_lists in lists:
+        for module, module_items in key_lists.items():
+            items[module] += module_items
+    return items
+
+
+def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
+    """Stop a key for which the tasks of an earlier round have provided no usable certificate."""
+    if state.is_waiting_for_issuer(key.key) or key.plan.step is NextStep.SWITCH:
+        return
+    problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
+    source = state.params["certify_tasks"] if state.needs_own_tasks(key.key) else "Its issuer"
+    message = f"{source} left no usable certificate: {problem}. The old key stays in use"
+    state.progress.fail(key.key, IssuerRefused(f"{message}. Get a valid certificate from the CA and run again"))
+
+
+def _check_before_spending(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:
+    """Stop the keys whose service files, issuer, recovery groups or task files are known to be unusable."""
+    orders = []
+    owners = {}
+    for key, key_lists in lists.items():
+        service_row = state.service_rows.get(key)
+        if service_row and service_row["error"]:
+            state.progress.fail(key, service_row["error"])
+        # A successor that is ready needs no issuer; key_certificate checks that if its CSR has changed.
+        if state.planned[key].plan.step is not NextStep.SWITCH:
+            for item in key_lists.get("key_certificate", ()):
+                orders.append(item)
+                owners[item["key"]] = key
+    errors = first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True)
+    state.fail_all(errors, owners)
+
+    _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)
+    notify_tasks = state.params["notify_tasks"]
+    if notify_tasks:
+        _require(state, lists, partial(issuer_checks.check_task_file, notify_tasks, "keyops_rotation_notify"))
+    certify_tasks = state.params["certify_tasks"]
+    if certify_tasks:
+        keys = [key for key in lists if state.needs_own_tasks(key)]
+        _require(state, keys, partial(issuer_checks.check_task_file, certify_tasks, "keyops_rotation_certify"))
+
+
+def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:
+    """Run a check that these keys depend on, if there are any, and stop them if it fails."""
+    if not keys:
+        return
+    try:
+        check()
+    except KeyopsError as error:
+        for key in keys:
+            state.progress.fail(key, error)
+
+
+def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> None:
+    """Note where the keys are that the vault still expects at a successor's path, so that none is reported as lost.
+
+    A run that was killed or overtaken between a switch and its notes leaves that.
+    """
+    if state.vault is None or state.check_mode:
+        return
+    expected = lost_keys.find_expected_keys(state.vault, state.host, [], state.expected)
+    state.expected = expected.on_host
+    moved = {}
+    for key in planned:
+        locations = {old["key_id"]: old["key"] for old in key.row["old"]}
+        locations[key.row["key_id"] or ""] = key.key
+        expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
+        if expected_id in locations:
+            moved[locations[expected_id]] = expected_id
+    if moved:
+        state.warnings += lost_keys.record_locations(state.vault, state.host, moved, expected)
+        state.expected = None
+
+
+def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome: PassResult) -> None:
+    """Record which keys have failed or are renewed, and which wait for an issuer's tasks."""
+    progress = state.progress
+    owners = {}
+    for key in planned:
+        owners[key.key] = key.key
+        owners[key.row["next"]] = key.key
+    state.fail_all(outcome.errors, owners)
+    for row in outcome.steps["generated"].get("results", ()):
+        if row["action"] == "created" and row["key_id"]:
+            progress.fresh_key_ids.append(row["key_id"])
+
+    for row in outcome.steps["certified"].get("waiting", ()):
+        key = state.planned[owners[row["key"]]]
+        replaces = key.inspected.advice.get("renewal_id")
+        order = {"declared_key": key.key, "renew": key.plan.needs_order, "replaces": replaces}
+        progress.requests.waiting.append({**row, **order})
+        progress.of(key.key).asked = state.calls.fingerprints[key.key]
+
+    for key in planned:
+        if progress.of(key.key).asked:
+            continue
+        if key.plan.step is NextStep.CERTIFY:
+            state.mark_replaced(key.key, "renewed")
+        elif state.check_mode:
+            state.mark_replaced(key.key, "rotated")

@@ -1,0 +1,127 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The end of a task of rotated_keys: decide what the role must do next, and build the result."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    OptionError,
+    ServiceError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import UncertifiedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
+
+
+def request_tasks(state: RotationState) -> None:
+    """Decide what the role must do next, and what becomes of the keys that still wait for a certificate."""
+    if not state.check_mode:
+        for key in state.select(NextStep.PREPARE):
+            if not state.is_waiting_for_issuer(key.key):
+                _settle_waiting(state, key)
+    _request_notification(state)
+
+    requests = state.progress.requests
+    has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
+    requests.resumes = has_requests and not state.check_mode
+
+
+def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
+    """Ask the user's tasks for a successor's certificate, or let the successor wait for the operator."""
+    row = key.row
+    progress = state.progress.of(key.key)
+    if state.params["certify_tasks"] and state.needs_own_tasks(key.key):
+        state.progress.requests.uncertified.append(_describe_uncertified(key))
+        progress.asked = state.calls.fingerprints[key.key]
+    elif "verdict" in row or key.plan.is_urgent:
+        message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
+        if key.plan.is_urgent:
+            message += f", although {key.plan.describe_reasons()}"
+        state.progress.fail(key.key, CertificateRefused(f"{message}. Get a valid certificate and run again"))
+    else:
+        progress.outcome = "waiting"
+        progress.is_stopped = True
+        state.show(escape_controls(f"{state.host}: the successor of {key.key} waits: {row['problem']}"))
+
+
+def _describe_uncertified(key: PlannedKey) -> UncertifiedKey:
+    item = key.inspected.item
+    request = ""
+    if item["request"]:
+        request = rotation_files.build_successor_name(rotation_files.build_base_path(item, "request"))
+    return UncertifiedKey(
+        key=key.row["next"],
+        key_id=str(key.row["next_key_id"]),
+        usage=item["usage"],
+        request=request,
+        certificate=rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate")),
+    )
+
+
+def _request_notification(state: RotationState) -> None:
+    """Ask for the services of the switched and renewed keys, and for those that were out of date anyway."""
+    progress = state.progress
+    requests = progress.requests
+    for planned in state.select(NextStep.FINISH):
+        key = planned.key
+        if progress.of(key).is_served:
+            message = f"{key}: its services were not notified of the new key; see the warnings above, and run again"
+            progress.fail(key, ServiceError(message))
+        elif state.needs_notification(key):
+            requests.announced.append(key)
+
+    requests.served = list(requests.announced)
+    for key in state.items.served:
+        is_renewed = progress.of(key).outcome == "renewed" and not progress.of(key).is_served
+        is_outdated = key in progress.outdated and progress.of(key).outcome != "overtaken"
+        if key not in requests.announced and (is_renewed or is_outdated):
+            requests.served.append(key)
+    progress.outdated = []
+    for key in requests.served:
+        progress.of(key).is_served = True
+    requests.handlers = state.params["handlers"] and bool(requests.announced)
+
+
+def build_changes(state: RotationState) -> TaskResult:
+    """Return the members of a result that report what the task has changed."""
+    warnings = [*state.calls.warnings, *state.warnings]
+    return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
+
+
+def build_result(state: RotationState) -> TaskResult:
+    """Return the task's result. It is a failure if any key has a problem."""
+    progress = state.progress
+    outcomes = {}
+    for key, key_progress in progress.keys.items():
+        outcome = "failed" if key_progress.error else key_progress.outcome
+        if outcome:
+            outcomes[key] = {"outcome": outcome, "key_id": key_progress.key_id, "error": key_progress.error}
+    result = {
+        **build_changes(state),
+        "results": progress.results,
+        "key_ids": progress.key_ids,
+        "lost": progress.lost,
+        "outcomes": outcomes,
+        "switched": [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"],
+        "removed": progress.removed,
+    }
+
+    errors = progress.list_errors()
+    needs_role = progress.requests.resumes or bool(progress.requests.served)
+    if needs_role and state.params["previous"] is None:
+        message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
+        errors[state.host] = isolation.build_error_row(OptionError(message))
+    has_cards = bool(state.params["exports"] and result["switched"])
+    if needs_role or progress.crls or has_cards or errors:
+        result["progress"] = progress.dump()
+    if errors:
+        result.update(isolation.build_failure(errors))
+    return result

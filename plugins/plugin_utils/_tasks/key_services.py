@@ -1,0 +1,192 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of key_services: update certificate copies, and follow the notification of the services.
+
+Only Ansible can run the service manager and the user's tasks, so the role services calls this module between them:
+
+1. Without ``observed``: the host updates the copies, and reports the pending keys.
+2. With the services' states: the host records which are running, and the result lists the reloads and restarts.
+3. With the outcome: the host verifies the services and records what they have loaded. It restores the previous version
+   of a key that they have rejected (service_outcomes.py decides); steps 2 and 3 are then repeated for those keys.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    explain_malformed_reply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation, service_outcomes, service_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_outcomes import (
+    Notification,
+    Verdict,
+    add_error,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_states import State
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_Task = ControllerTask[protocol.Options]
+_RETRY = "Fix the cause, and run this again; nothing is generated or ordered twice"
+
+
+def run(task: _Task) -> TaskResult:
+    """Run the step that the option ``observed`` selects.
+
+    Raises:
+        HostFailed: A key has a problem. The result is complete.
+    """
+    observed = task.params["observed"]
+    if observed is None:
+        result = dict(task.call(protocol.UPDATE, None).raw)
+        notification = service_outcomes.start(result["results"])
+    else:
+        notification = copy.deepcopy(observed["notification"])
+        step = _record_attempt if "before" in observed else _conclude
+        result = step(task, notification, observed)
+
+    result["notification"] = notification
+    result["services"] = service_outcomes.list_services(notification["pending"])
+    result["switched"] = [row for row in notification["pending"] if row["old_key_id"]]
+    if notification["errors"]:
+        raise HostFailed({**result, **isolation.build_failure(notification["errors"])})
+    return result
+
+
+def _select_items(task: _Task, keys: Collection[str]) -> list[protocol.KeyItem]:
+    return [item for item in task.params["keys"] if item["key"] in keys]
+
+
+def _record_attempt(task: _Task, notification: Notification, observed: Mapping[str, Any]) -> TaskResult:
+    """Have the host record which services are running, and return the actions for the service manager."""
+    before = service_states.read_states(observed["before"])
+    request = protocol.AttemptRequest(
+        running=[name for name, found in before.items() if found.state in (State.RUNNING, State.STARTING)],
+        failed=[name for name, found in before.items() if found.state is State.FAILED],
+    )
+    keys = {row["key"] for row in notification["pending"]}
+    reply = task.call(protocol.ATTEMPT, request, keys=_select_items(task, keys), observed=None)
+    with explain_malformed_reply("its services"):
+        if not isinstance(reply.relay, dict) or reply.relay.keys() != keys:
+            raise FormatError("the keys do not match the task")
+
+    notification["expected"] = reply.relay
+    notification["unknown"] = {name: found.message for name, found in before.items() if found.state is State.UNKNOWN}
+    actions = service_outcomes.plan_actions(notification, before)
+    notified = {action["name"] for action in actions}
+    warnings = []
+    for name in request["failed"]:
+        if name not in notified:
+            warnings.append(f"{task.host}: {name} had failed before its key changed, and is not started")
+    return {"changed": False, "results": notification["pending"], "actions": actions, "warnings": warnings}
+
+
+def _conclude(task: _Task, notification: Notification, observed: Mapping[str, Any]) -> TaskResult:
+    """Have the host verify and record what the services have loaded, and restore the keys that they have rejected."""
+    rows = notification["pending"]
+    notification["pending"] = []
+    if task.check_mode:
+        for name, message in notification["unknown"].items():
+            task.warn(f"{task.host}: the service {name} cannot be notified ({message})")
+        return {"changed": False, "results": rows}
+
+    failures = service_states.read_failures(observed["actions"])
+    after = service_states.read_states(observed["after"])
+    verdicts = {}
+    confirmations = {}
+    for row in rows:
+        verdict = service_outcomes.evaluate(row, notification, failures, after, observed["failure"])
+        verdicts[row["key"]] = verdict
+        confirmations[row["key"]] = protocol.Confirmation(
+            version=row["version"] or "", verify=verdict.verifies, succeeded=not verdict.failures
+        )
+    reply = task.call(protocol.CONFIRM, confirmations, keys=_select_items(task, verdicts), observed=None)
+    with explain_malformed_reply("its services"):
+        if [row["key"] for row in reply.results] != list(verdicts):
+            raise FormatError("the keys do not match the task")
+
+    warnings = reply.warnings
+    to_restore = {}
+    for outcome in reply.results:
+        if not outcome["is_same_version"]:
+            warnings.append(f"{outcome['key']}: another run has changed it meanwhile, and notifies its services")
+            continue
+        previous = _record_outcome(task, notification, outcome, verdicts[outcome["key"]])
+        if previous:
+            to_restore[outcome["key"]] = previous
+    if to_restore:
+        warnings += _restore(task, notification, to_restore)
+    return {"changed": bool(to_restore), "results": rows, "warnings": warnings}
+
+
+def _record_outcome(
+    task: _Task, notification: Notification, outcome: protocol.ConfirmationRow, verdict: Verdict
+) -> protocol.Previous | None:
+    """Add one key's outcome to the notification, and return the previous version if that is to be restored."""
+    key = outcome["key"]
+    was_restored = key in notification["restored"]
+    failures = list(verdict.failures)
+    if outcome["problem"]:
+        failures.append(f"verify failed: {outcome['problem']}")
+    notification["down"] |= verdict.is_down
+
+    if not failures:
+        notification["recovered" if was_restored else "confirmed"].append(key)
+        if was_restored:
+            add_error(notification, key, f"The services work with them. {_RETRY}")
+        return None
+    if was_restored:
+        notification["down"] |= bool(outcome["problem"])
+        add_error(notification, key, f"THE SERVICES STILL FAIL: {'; '.join(failures)}. {_RETRY}")
+        return None
+
+    add_error(notification, key, "; ".join(failures))
+    if not (verdict.blames_key or outcome["problem"]):
+        add_error(notification, key, f"The new key and certificate stay in place. {_RETRY}")
+        return None
+    previous = outcome["previous"]
+    obstacle = service_outcomes.find_restore_obstacle(previous, task.vault) if previous else outcome["obstacle"]
+    if obstacle:
+        notification["down"] |= bool(outcome["problem"])
+        add_error(notification, key, f"The new key and certificate stay in place, because {obstacle}. {_RETRY}")
+        return None
+    return previous
+
+
+def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, protocol.Previous]) -> list[str]:
+    """Have the host restore these previous versions, begin the second round for them, and return warnings."""
+    versions = {key: previous["version"] for key, previous in to_restore.items()}
+    reply = task.call(protocol.RESTORE, versions, keys=_select_items(task, versions), observed=None)
+    for row in reply.results:
+        if row["error"]:
+            notification["down"] = True
+            add_error(notification, row["key"], f"RESTORING FAILED: {row['error']['message']}. {_RETRY}")
+            continue
+        notification["pending"].append(row)
+        notification["restored"].append(row["key"])
+        add_error(notification, row["key"], "The previous key and certificate were restored")
+    notification["expected"] = {}
+
+    if task.vault is None or isinstance(task.vault, EmptyVault) or not notification["pending"]:
+        return reply.warnings
+    restored = [(to_restore[key]["key_id"], f"restored: {key}") for key in notification["restored"]]
+    # The services must get the restored keys even if the vault fails.
+    failure = isolation.capture_failure(lambda: _log_restored(task, restored))
+    if failure:
+        return [*reply.warnings, f"the restore is not in the event log: {failure['msg']}"]
+    return reply.warnings
+
+
+def _log_restored(task: _Task, restored: list[tuple[str, str]]) -> None:
+    keys = host_claims.list_event_keys(task.vault, task.host, restored)
+    task.log.write("rotate", "failed", keys, "the services did not work with the new keys or certificates")

@@ -1,0 +1,238 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of rotated_keys: execute the plan of each of a host's keys (key_plans.py), in one pass.
+
+1. Inspect and plan the keys. Renew the CRLs that are due, and warn of managed keys that the task does not declare.
+2. Finish the rotations whose services were observed with the new key: old signing keys are destroyed.
+3. Discard the successors that must not be used.
+4. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
+   certificates of the keys that stay (provisioned_keys.py). Archive the keys that are about to be replaced.
+5. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
+6. Remove the old keys whose retention period has passed.
+
+Each step runs its module's own entry file, and the keys that it has touched are then planned again. A key with a
+problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
+rotate calls this module again afterwards (rotation_progress.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    HostFailed,
+    SendStep,
+    add_warnings,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
+    isolation,
+    required_archives,
+    rotation_peers,
+    rotation_preparation,
+    rotation_progress,
+    rotation_results,
+    rotation_steps,
+    rotation_survey,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_calls import Overtaken, RotationCalls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_inspections import Inspections
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_items import ModuleLists, RotationItems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import Progress
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
+    key_archive,
+    key_rotation,
+    key_rotation_info,
+    private_key,
+    provisioned_keys,
+)
+
+_Task = ControllerTask[Options]
+
+
+def run(task: _Task, peers: Peers | None = None) -> TaskResult:
+    """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
+
+    Raises:
+        HostFailed: Some keys have a problem, and the result is complete; or the host or the vault has failed.
+    """
+    peers = peers or Peers()
+    state = _start(task, peers)
+    failure = isolation.capture_failure(lambda: _advance(task, state, peers))
+    if failure:
+        failure.pop("results", None)  # they are another module's
+        changes = add_warnings(rotation_results.build_changes(state), failure.get("warnings", ()))
+        raise HostFailed({**failure, **changes})
+
+    result = rotation_results.build_result(state)
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
+
+
+def _start(task: _Task, peers: Peers) -> RotationState:
+    """Validate the options, and continue where the previous task of the run has stopped."""
+    params = task.params
+    items = RotationItems(params, task.host, task.warn)
+    rotation_peers.require_known_paths(params["only"], items.rotated, peers)
+    compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
+
+    progress = Progress()
+    if params["previous"]:
+        services = {key: [*item["reload"], *item["restart"]] for key, item in items.served.items()}
+        progress = rotation_progress.resume(params["previous"], services)
+        rotation_progress.start_retry(progress)
+
+    return RotationState(
+        params=params,
+        host=task.host,
+        hosts=task.hosts,
+        vault=task.vault,
+        policy=task.policy,
+        check_mode=task.check_mode,
+        playbook_dir=task.playbook_dir,
+        show=task.show,
+        expected=task.expected,
+        criteria=replace(key_rotation_info.read_criteria(task), compromised=compromised),
+        items=items,
+        progress=progress,
+        calls=RotationCalls(task.send, lambda: items.archive_settings),
+        inspections=Inspections(task.policy),
+    )
+
+
+def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
+    """Take every step that is possible now."""
+    rotation_survey.survey(state, peers)  # 1
+    if state.progress.is_first:
+        _record_findings(task, state)
+    state.accept_plans(state.planned)
+    if rotation_survey.must_wait(state, peers):
+        state.progress.requests.resumes = True
+        return
+    rotation_survey.show_plans(state)
+
+    modules = _Modules(task, state)
+    is_interrupted = False
+    while True:
+        try:
+            if is_interrupted:
+                state.refresh(state.list_open())
+            _execute(state, modules)
+            break
+        except Overtaken as interruption:
+            _leave(state, interruption.keys)
+            is_interrupted = True
+    rotation_results.request_tasks(state)
+
+
+def _execute(state: RotationState, modules: _Modules) -> None:
+    rotation_steps.finish(state, modules)  # 2
+    rotation_steps.discard(state, modules)  # 3
+    rotation_preparation.prepare(state, modules)  # 4
+    rotation_steps.switch(state, modules)  # 5
+    if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
+        _execute(state, modules)  # a key whose earlier rotation is now finished is due again
+    rotation_steps.retire(state, modules)  # 6
+
+
+def _leave(state: RotationState, keys: Iterable[str]) -> None:
+    """Leave keys to the run that has overtaken this one. The interrupted step starts again for the others."""
+    for key in keys:
+        progress = state.progress.of(key)
+        progress.outcome = "overtaken"
+        progress.is_stopped = True
+        state.warnings.append(
+            f"{state.host}: another run has changed {key} meanwhile, so this run leaves it to that one"
+        )
+    for taken in (state.discarded, state.prepared, state.switched):
+        taken.clear()
+    state.calls.take("keys")
+    state.calls.take("archive")
+    state.expected = None
+
+
+def _record_findings(task: _Task, state: RotationState) -> None:
+    """Record how the run has found the keys, and stop those that are lost or violate the policy."""
+    progress = state.progress
+    keys = state.list_open(state.planned)
+    planned = [state.planned[key] for key in keys]
+    if not state.criteria.compromised:
+        key_rotation_info.require_vault(task, [key.row for key in planned])
+    state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
+    progress.results = [key.build_result_row() for key in planned]
+    reply = state.inspections.build_reply(keys)
+    progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
+
+    lost = key_rotation_info.find_lost(task, reply, planned)
+    progress.lost = key_rotation_info.describe_lost(task, lost)
+    for key in lost:
+        state.warnings += state.planned[key].warnings
+        progress.fail(key, KeyLost(progress.lost))
+
+    if task.policy is None:
+        return
+    for item in required_archives.list_required(task.params["keys"], task.policy, task.params["recovery_groups"]):
+        if item["key"] in keys:
+            progress.fail(item["key"], _explain_required_archive(item["key"]))
+
+
+def _explain_required_archive(key: str) -> KeyopsError:
+    return PolicyRefused(
+        f"The policy requires archiving {key}, but it would not be archived. Set keyops_recovery_groups and remove "
+        "archive: false from this key in keyops_keys, or change the policy"
+    )
+
+
+class _Modules:
+    """Implements ``rotation_modules.Modules``: each module sees the task with its own options and calls."""
+
+    def __init__(self, task: _Task, state: RotationState) -> None:
+        self._task = task
+        self._state = state
+
+    def _build_task(self, send: SendStep, **options: object) -> ControllerTask[Any]:
+        params: Any = {**self._task.params, **options}
+        return replace(self._task, params=params, send=send, expected=self._state.expected)
+
+    def _build_module_task(self, module: str, items: Sequence[Any], **options: object) -> ControllerTask[Any]:
+        return self._build_task(self._state.calls.bind(module, items), keys=list(items), **options)
+
+    def rotate(self, items: Sequence[Any], state: str, inspection: AnyHostReply | None) -> TaskResult:
+        return key_rotation.run(self._build_module_task("key_rotation", items, state=state), inspection)
+
+    def remove(self, items: Sequence[Any]) -> TaskResult:
+        return private_key.run(self._build_module_task("private_key", items))
+
+    def archive(self, items: Sequence[Any], facts: AnyHostReply | None, skips_refused: bool) -> TaskResult:
+        settings = dict(self._state.items.archive_settings)
+        if skips_refused:
+            settings["on_refusal"] = "skip"
+        return key_archive.run(self._build_module_task("key_archive", items, **settings), facts)
+
+    def check_archiving(self) -> None:
+        provisioned_keys.prepare_archiving(
+            self._build_module_task("key_archive", [], **self._state.items.archive_settings)
+        )
+
+    def provision(self, items: ModuleLists) -> PassResult:
+        settings = self._state.items.archive_settings if items["key_archive"] else {}
+        task = self._build_task(self._state.calls.send_pass, **settings)
+        return provisioned_keys.run_steps(task, provisioned_keys.start_pass(task, items))
+
+    def keep_unrecoverable(self, planned: Sequence[PlannedKey]) -> list[str]:
+        return key_rotation_info.keep_unrecoverable(self._task, planned)

@@ -1,0 +1,29 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Rotate the keys that are due
+  keyops.lifecycle.rotated_keys:
+    keys: "{{ keyops_keys }}"
+    issuer: "{{ keyops_issuer or omit }}"
+    only: "{{ keyops_rotate_only }}"
+    key_ids: "{{ keyops_rotate_key_ids }}"
+    before: "{{ keyops_rotate_before | default(omit) }}"
+    ahead: "{{ keyops_rotate_ahead }}"
+    keep: "{{ keyops_rotate_keep | default(omit) }}"
+    compromised: "{{ __keyops_stolen | default([]) }}"
+    exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports else [] }}"
+    key_owner: "{{ keyops_key_owner }}"
+    recovery_groups: "{{ keyops_recovery_groups }}"
+    minimum_threshold: "{{ keyops_minimum_threshold }}"
+    on_refusal: "{{ keyops_on_refusal }}"
+    certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
+    notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
+    handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
+    previous: "{{ __keyops_previous }}"
+    vault: "{{ keyops_vault | default(omit) }}"
+    policy: "{{ keyops_policy | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_rotation
+  # A key's problem fails the host at the end of rest.yml, after the other keys.
+  failed_when: keyops_rotation is failed and keyops_rotation.progress is undefined

@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Run the tasks that the rotation needs
+  ansible.builtin.include_tasks: round.yml
+  when: __keyops_requests.resumes or __keyops_requests.served | length > 0
+
+- name: Renew the CRLs of the CAs on tokens and other hosts
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.certify
+    tasks_from: crls.yml
+  when: __keyops_renews_crls | bool
+
+- name: Put the new certificates on the cards
+  keyops.lifecycle.hsm_certificate:
+    keys: "{{ __keyops_on_cards }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  vars:
+    __keyops_on_cards: >-
+      {{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
+  when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
+
+- name: Fail for the keys that have a problem
+  ansible.builtin.fail:
+    msg: "{{ __keyops_problems | join('. ') }}"
+  when: __keyops_problems | length > 0

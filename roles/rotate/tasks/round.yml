@@ -1,0 +1,28 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# One round: do what rotated_keys has asked for, and pass it the results. It evaluates every failure here.
+- name: Obtain the certificates that require further tasks
+  ansible.builtin.include_tasks: issuers.yml
+  when: __keyops_requests.waiting | length > 0
+
+- name: Run the tasks of keyops_rotation_certify
+  ansible.builtin.include_tasks: certify.yml
+  loop: "{{ __keyops_requests.uncertified }}"
+  loop_control:
+    loop_var: __keyops_uncertified_key
+    label: "{{ __keyops_uncertified_key.key }}"
+
+- name: Bring the services up to date
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.services
+    tasks_from: update.yml
+  vars:
+    __keyops_rotation_round: "{{ keyops_rotation.progress.requests }}"
+    __keyops_changed_keys: "{{ keyops_rotation.progress.requests.announced }}"
+  when: __keyops_requests.served | length > 0
+
+- name: Continue
+  ansible.builtin.include_tasks: resume.yml
+  when: __keyops_requests.resumes
