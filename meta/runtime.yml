@@ -82,6 +82,8 @@ action_groups:
   vault:
     - private_key
     - provisioned_keys
+    - rotated_keys
+    - key_services
     - csr
     - vault_certificates
     - vault_revocation

@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -47,6 +49,11 @@ class ActionModule(LifecycleAction):
     def _validate_options(self) -> dict[str, Any]:
         """Validate the options except ``keys``, whose items the modules that use them validate."""
         options = self._user_options
+        try:
+            typed.require_keys(options.get("keys", []))
+        except OptionError as error:
+            raise OptionError(f"keyops_keys: {error}") from None
+
         self._user_options = {name: value for name, value in options.items() if name != "keys"}
         try:
             params = super()._validate_options()
@@ -58,6 +65,7 @@ class ActionModule(LifecycleAction):
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
             exist=bool(others),
+            has_later_batches=self._has_later_batches(),
             list_keys=lambda: self._list_keys(others),
             list_results=lambda: self._list_results(others),
             have_all_answered=self._have_all_answered,
@@ -76,13 +84,16 @@ class ActionModule(LifecycleAction):
             if _RESULT in own:
                 yield name, variables[_RESULT]
 
+    def _has_later_batches(self) -> bool:
+        remaining_hosts = self._variables.get("ansible_play_hosts", ())
+        return bool(remaining_hosts) and remaining_hosts[-1] not in self._variables["ansible_play_batch"]
+
     def _have_all_answered(self) -> bool:
         """Return whether this is the play's last batch, and every other host with keys has a result."""
         variables = self._variables
-        all_hosts = variables.get("ansible_play_hosts_all")
-        if not all_hosts:
+        if not variables.get("ansible_play_hosts_all"):
             return True
-        if all_hosts[-1] not in variables["ansible_play_batch"]:
+        if self._has_later_batches():
             return False
         others = [name for name in variables["ansible_play_hosts"] if name != variables["inventory_hostname"]]
         hosts = iterate_host_variables(others, variables)

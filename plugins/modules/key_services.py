@@ -37,10 +37,10 @@ options:
     type: dict
     version_added: 1.1.0
 extends_documentation_fragment:
-  - keyops.lifecycle.vault
   - keyops.lifecycle.key_services
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_certificate

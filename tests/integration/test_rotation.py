@@ -30,8 +30,8 @@ from killing import die_after, find_processes_with, kill_all_with, run_in_child
 from local_play import OWN_PYTHON, Controller, Play
 from rotating import EFFECTS, RotationHost, create_ca
 
-#: From the plan of a rotation until the services know, counted in the output.
-TASKS = range(10, 34)
+#: From the first task of a rotation until the services know, counted in the output.
+TASKS = range(4, 26)
 
 
 class Hosts:
@@ -65,17 +65,17 @@ def hosts(tmp_path: Path, agents: list[story.Agent]) -> Iterator[Hosts]:
 def finish(rotated: RotationHost) -> None:
     """The next run finishes what a killed one has begun; the one after it has nothing to do."""
     rotated.check_nothing_lost()
-    rotated.rotate()
+    rotated.run_role()
     rotated.check_finished()
     before = rotated.files()
-    assert not rotated.rotate()
+    assert not rotated.run_role()
     assert rotated.files() == before
 
 
 def test_a_kill_after_each_effect(hosts: Hosts) -> None:
     for number in itertools.count(1):
         rotated = hosts.next()
-        killed = run_in_child(lambda rotated=rotated, number=number: die_after(number, rotated.rotate, EFFECTS))[0]
+        killed = run_in_child(lambda rotated=rotated, number=number: die_after(number, rotated.run_role, EFFECTS))[0]
         finish(rotated)
         if not killed:
             break
@@ -83,11 +83,11 @@ def test_a_kill_after_each_effect(hosts: Hosts) -> None:
 
 
 def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
-    usual = run_in_child(hosts.next().rotate)[1]
+    usual = run_in_child(hosts.next().run_role)[1]
     wanted, hits = soak.times(3), 0
     while True:  # each kill that comes too late makes the next one earlier
         rotated = hosts.next()
-        killed, seconds = run_in_child(rotated.rotate, random.uniform(0, usual))
+        killed, seconds = run_in_child(rotated.run_role, random.uniform(0, usual))
         # What comes too late was measured when the machine had more to do.
         hits, usual = hits + killed, usual if killed else min(usual, seconds) * 0.9
         finish(rotated)
@@ -107,7 +107,7 @@ def test_a_kill_of_the_playbook(hosts: Hosts, what: str) -> None:
         _kill(play, what)
         rotated.check_nothing_lost()
         if number % 5:
-            rotated.rotate()  # the same modules in the same order, and in a tenth of the time
+            rotated.run_role()  # the same modules in the same order, and in a tenth of the time
         else:
             controller.playbook(rotated.host, "rotate", variables)
         now = rotated.check_finished()

@@ -26,7 +26,6 @@ from story import openssl
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
     KeyExists,
     KeyUnreadable,
     OptionError,
@@ -141,6 +140,7 @@ def test_check_mode_predicts_which_certificates_change(estate):
 
 def test_a_rotation_keeps_der_and_names_what_it_drops(estate):
     item = estate.plant("www", *TLS, "subjectAltName=DNS:shop.example.com")
+    item["request"]["extended_key_usage"] = ["serverAuth"]
     for name, command in (("key", "pkey"), ("certificate", "x509")):
         Path(item[name]).write_bytes(openssl(command, "-in", item[name], "-outform", "DER"))
     estate.provision(item)
@@ -257,6 +257,7 @@ def test_a_keystore_keeps_alias_and_trusted_certificates(estate, java):
     names = ("-alias", "tomcat", "-dname", "CN=www", "-ext", "EKU=serverAuth")
     keytool(*java, "-genkeypair", "-keyalg", "EC", *names, "-keystore", path)
     keytool(*java, "-importcert", "-alias", "clients", "-file", estate.authority.certificate, "-keystore", path)
+    path.chmod(0o600)
     item = estate.item("www", key=str(path), certificate=str(path), passphrase=PASSWORD)
     before = path.read_bytes()
     estate.provision(item)
@@ -317,7 +318,9 @@ def test_a_shared_decryption_key_is_not_split_unasked(estate, tmp_path):
     (row,) = estate.plan(item, **order)
     assert row["state"] == "shared" and "web2" in row["problem"]
     other.rotate({**copy, "split_shared": True})
-    assert estate.plan(item, **order)[0]["state"] == "due"
+    (row,) = estate.plan(item, **order)
+    assert row["state"] == "shared" and "was shared with web2" in row["problem"]
+    assert estate.plan({**item, "split_shared": True}, **order)[0]["state"] == "due"
 
 
 def test_copies_follow_the_certificate(estate):
@@ -334,8 +337,7 @@ def test_copies_follow_the_certificate(estate):
     estate.serve(item)
     assert copies["fullchain"].read_bytes() == read_files(item)[1] + chain, "a leaf alone keeps its chain"
     copies["leaf"].write_bytes(read_files(item)[0])
-    with pytest.raises(FileError):
-        estate.serve(item)
+    assert estate.serve(item).results[0]["error"]["class"] == "FileError"
 
 
 def test_a_key_is_pending_until_the_services_know(estate):

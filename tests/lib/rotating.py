@@ -13,6 +13,7 @@ from pathlib import Path
 
 import story
 from outside import digest, inspect_vault, key_id
+from renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
@@ -95,7 +96,7 @@ class RotationHost:
         return dict(zip(KEYS, answer["results"]))
 
     def rotate(self, **order: object) -> bool:
-        """Rotate keys with the steps of the role rotate, and return whether any key was replaced.
+        """Rotate keys with one module per step, as a user's own play may, and return whether any key was replaced.
 
         ``order`` has the options of key_rotation_info that select the keys. By default, all original keys are selected.
         """
@@ -119,6 +120,18 @@ class RotationHost:
         self.announced += [row["key_id"] for row in switched["results"] if row["changed"]]
         self.host.run("key_rotation", keys=self._rotation_keys(), state="announced")
         return bool(switched["changed"])
+
+    def run_role(self) -> bool:
+        """Rotate the original keys with the role rotate, in this process, and return whether any key was replaced."""
+        roles = Roles(
+            self.host,
+            certify=lambda successor: self.certify(successor["request"], successor["certificate"]),
+            notify=lambda rows: self.announced.extend(row["key_id"] for row in rows),
+        )
+        archiving = {"key_owner": self.host.name, "recovery_groups": self.scene.groups()}
+        result = roles.rotate(self.items(), **archiving, **self.asked())
+        assert not result.get("failed"), result["msg"]
+        return bool(result["switched"])
 
     def variables(self, controller: Path) -> dict:
         """Write the task files for a key rotation playbook to the directory ``controller``; return its variables.

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import find_path_to_create, open_vault
 
@@ -116,6 +117,8 @@ class Machine:
         spec, flow, process = _load_module_parts(module)
         if "state_dir" in spec:
             options.setdefault("state_dir", str(self.folder / "state"))
+        if module == "provisioned_keys":
+            options = declared_keys.expand(options, lambda _warning: None)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         values, warnings = typed.read(spec, {"vault": vault_options, **options})
         validated = ArgumentSpecValidator(spec).validate(values)
@@ -158,6 +161,9 @@ class Machine:
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
         creating_modules = ("private_key", "key_archive", "key_import", "provisioned_keys")
         may_create_vault = module in creating_modules or bool(params.get("accept_new_vault"))
+        if module == "rotated_keys" and params["previous"]:
+            may_create_vault = params["previous"]["progress"]["requests"]["creates_vault"]
+        accepts_missing_vault = module in ("key_rotation_info", "key_services", "rotated_keys")
         inventory = ("/srv/our fleet/inventory.yml",)
 
         guard = None
@@ -170,7 +176,7 @@ class Machine:
 
         vault = None
         if params["vault"]:
-            vault = open_vault(params["vault"], check_mode, may_create_vault, module == "key_rotation_info")
+            vault = open_vault(params["vault"], check_mode, may_create_vault, accepts_missing_vault)
         try:
             actor = "tester@controller"
             expected = guard.watch(vault) if guard else None

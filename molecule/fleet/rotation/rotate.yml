@@ -16,9 +16,9 @@
         that:
           - keyops_rotation.results | map(attribute='state') == ['due', 'due']
           - keyops_rotation.results | map(attribute='reasons') | flatten | unique == ['it was generated before ' ~ keyops_rotate_before]
-          - __keyops_switch.results | map(attribute='changed') == [true, true]
-          - __keyops_announced is changed
-        fail_msg: "{{ [keyops_rotation, __keyops_switch | default(none)] | to_nice_yaml }}"
+          - keyops_rotation.switched == keyops_rotation.results | map(attribute='key')
+          - keyops_rotation is changed
+        fail_msg: "{{ keyops_rotation | to_nice_yaml }}"
         quiet: true
 
     - name: Look at the host's files
@@ -40,7 +40,7 @@
         that:
           - keyops_rotation is not changed
           - keyops_rotation.results | map(attribute='state') | unique == ['current']
-          - (__keyops_switch is defined) == (inventory_hostname in groups['rotated'])
+          - keyops_rotation.outcomes == {}
         fail_msg: "{{ keyops_rotation | to_nice_yaml }}"
         quiet: true
 

@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -44,25 +45,25 @@ def build_diff(copy: CopyUpdate) -> Diff:
     }
 
 
-def check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    """Raise OptionError unless each leaf, chain and fullchain file has a certificate and a unique absolute path."""
-    taken = set()
+def count_paths(items: Sequence[protocol.KeyItem]) -> Counter[str]:
+    """Return, by real path, how often the items name a file as a key, a certificate or a copy."""
+    counts: Counter[str] = Counter()
     for item in items:
-        for source in (item["key"], item["certificate"]):
-            if source:
-                taken.add(os.path.realpath(source))
+        for path in (item["key"], item["certificate"], *_list_copy_paths(item).values()):
+            if path:
+                counts[os.path.realpath(path)] += 1
+    return counts
 
-    for item in items:
-        for option, path in _list_copy_paths(item).items():
-            if not item["certificate"]:
-                raise OptionError(
-                    f"{item['key']}: {option}: is copied from certificate, which is missing; give its path"
-                )
-            if not os.path.isabs(path) or os.path.realpath(path) in taken:
-                raise OptionError(
-                    f"{item['key']}: {option}: {path} must be an absolute path that is not used for another file"
-                )
-            taken.add(os.path.realpath(path))
+
+def check_paths(item: protocol.KeyItem, path_counts: Mapping[str, int]) -> None:
+    """Raise OptionError unless each leaf, chain and fullchain file has a certificate and a unique absolute path."""
+    for option, path in _list_copy_paths(item).items():
+        if not item["certificate"]:
+            raise OptionError(f"{item['key']}: {option}: is copied from certificate, which is missing; give its path")
+        if not os.path.isabs(path) or path_counts[os.path.realpath(path)] > 1:
+            raise OptionError(
+                f"{item['key']}: {option}: {path} must be an absolute path that is not used for another file"
+            )
 
 
 def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:

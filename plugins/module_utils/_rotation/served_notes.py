@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -45,7 +46,20 @@ def compute_version(key_id: str, certificates: Sequence[bytes]) -> str:
 
 def read(state_dir: str, location: str) -> ServedNote | None:
     """Return the note of the key at this path or URI, or None; raise StateError if it is damaged."""
-    path = _build_path(state_dir, location)
+    return _read_file(_build_path(state_dir, location))
+
+
+def list_awaited_services(state_dir: str) -> set[str]:
+    """Return the services that were running when any key was announced to them, and have not been observed since."""
+    services: set[str] = set()
+    for path in glob.glob(os.path.join(glob.escape(state_dir), "served", "*.json")):
+        note = _read_file(path)
+        if note and note.running:
+            services.update(note.running)
+    return services
+
+
+def _read_file(path: str) -> ServedNote | None:
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_ser
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     key_restore,
+    rotation_files,
     rotation_lock,
     served_keys,
     served_notes,
@@ -140,6 +141,12 @@ def restore(item: KeyItem, version: str, state_dir: str, warnings: list[str]) ->
         served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True))
         if previous["key_id"] != key.key_id:
             key_restore.restore(item, state_dir)
+            if item["certificate"]:
+                path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
+                warnings.append(
+                    f"{item['key']}: The next rotation installs the rejected certificate again; to order a new one "
+                    f"instead, remove {path}"
+                )
             return
         certificate_restore.restore(_to_certificate_item(item), state_dir)
         advice = certificate_restore.describe_rejected(_to_certificate_item(item), state_dir)

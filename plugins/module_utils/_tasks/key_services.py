@@ -17,12 +17,11 @@ The default step:
 The step ``attempt`` records which services are running before they are notified, so that no later run takes one that
 did not come back for one that was stopped on purpose. For ``confirm`` and ``restore``, see service_checks.py.
 
-An error in one key's files is reported in its row, and does not affect the other keys.
+An error in one key's options or files is reported in its row, and does not affect the other keys.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -45,31 +44,26 @@ def run(task: _Task) -> AnyFlowResult:
     """Run the step that the controller requests."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.ATTEMPT.name:
-        request = task.read_relay(protocol.ATTEMPT)
-        expected = {item["key"]: _record_attempt(item, request, task, state_dir) for item in task.params["keys"]}
-        return FlowResult(False, [], relay=expected)
+        return _record_attempt(task, state_dir)
     if task.step == protocol.CONFIRM.name:
         return _confirm(task, state_dir)
     if task.step == protocol.RESTORE.name:
         return _restore(task, state_dir)
-
-    certificate_copies.check_paths(task.params["keys"])
-    _check_verify_options(task.params["keys"])
     return _update(task, state_dir)
 
 
-def _check_verify_options(items: Sequence[protocol.KeyItem]) -> None:
+def _check_verify_option(item: protocol.KeyItem) -> None:
     """Raise OptionError if a key's option ``verify`` is invalid."""
-    for item in items:
-        if item["verify"] is None:
-            continue
-        # Not at the top: it loads the TLS code, which only this option needs.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import served_certificates
+    if item["verify"] is None:
+        return
 
-        try:
-            served_certificates.check_option(item["verify"], bool(item["certificate"]))
-        except OptionError as error:
-            raise OptionError(f"{item['key']}: {error}") from error
+    # Not at the top: it loads the TLS code, which only this option needs.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import served_certificates
+
+    try:
+        served_certificates.check_option(item["verify"], bool(item["certificate"]))
+    except OptionError as error:
+        raise OptionError(f"{item['key']}: {error}") from error
 
 
 def _update(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, protocol.Row]:
@@ -78,8 +72,11 @@ def _update(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pro
     diff: list[Diff] = []
     warnings: list[str] = []
     is_current = True
+    path_counts = certificate_copies.count_paths(task.params["keys"])
     for item in task.params["keys"]:
         try:
+            certificate_copies.check_paths(item, path_counts)
+            _check_verify_option(item)
             row, note_was_current = _update_key(served_keys.read(item, state_dir), task, state_dir, diff, warnings)
         except KeyopsError as error:
             row = _build_failed_row(item, error)
@@ -165,14 +162,25 @@ def _build_failed_row(item: protocol.KeyItem, error: KeyopsError) -> protocol.Ro
     return {**_build_row(item), "error": {"class": type(error).__name__, "message": str(error)}}
 
 
-def _record_attempt(item: protocol.KeyItem, request: protocol.AttemptRequest, task: _Task, state_dir: str) -> list[str]:
-    """Record and return those of a key's services that must be running after they are notified."""
-    note = served_notes.read(state_dir, item["key"]) or ServedNote("", "", pending=True)
-    left_down = request["failed"] if note.running is None else note.running
-    expected = sorted({*request["running"], *left_down}.intersection([*item["reload"], *item["restart"]]))
-    if note.running != tuple(expected) and not task.check_mode:
-        served_notes.write(state_dir, item["key"], replace(note, pending=True, running=tuple(expected)))
-    return expected
+def _record_attempt(task: _Task, state_dir: str) -> FlowResult[dict[str, list[str]], None]:
+    """Record and return, for each key, those of its services that must be running after they are notified."""
+    request = task.read_relay(protocol.ATTEMPT)
+    notes = {}
+    awaited = set(request["running"])
+    for item in task.params["keys"]:
+        note = served_notes.read(state_dir, item["key"]) or ServedNote("", "", pending=True)
+        notes[item["key"]] = note
+        awaited.update(request["failed"] if note.running is None else note.running)
+    if request["failed"]:  # the notification of any other key may have caused that
+        awaited |= served_notes.list_awaited_services(state_dir).intersection(request["failed"])
+
+    expected = {}
+    for item in task.params["keys"]:
+        key = item["key"]
+        expected[key] = sorted(awaited.intersection([*item["reload"], *item["restart"]]))
+        if notes[key].running != tuple(expected[key]) and not task.check_mode:
+            served_notes.write(state_dir, key, replace(notes[key], pending=True, running=tuple(expected[key])))
+    return FlowResult(False, [], relay=expected)
 
 
 def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.ConfirmationRow]:

@@ -5,7 +5,8 @@
 """Run a module's entry file for a list of keys, so that one key's problem does not block the others.
 
 The modules check all keys before they change any, and fail as a whole. Their steps can be repeated, so a failed list
-is split until the keys with a problem are known. That costs further calls only in a run that fails anyway.
+is split until the keys with a problem are known. That costs further calls only in a run that fails anyway. A mistake
+such as one file for two keys appears only while both are in the list, so the remaining keys are last run together.
 """
 
 from __future__ import annotations
@@ -117,6 +118,7 @@ def run_isolated(
     attempts = []
     failures: list[TaskResult] = []
     errors: dict[str, ErrorRow] = {}
+    was_split = False
     batches = [list(items)]
     while batches:
         batch = [item for item in batches.pop() if item["key"] not in errors]
@@ -133,11 +135,20 @@ def run_isolated(
         if not blamed:
             middle = len(batch) // 2
             batches += [batch[middle:], batch[:middle]]
+            was_split = True
             continue
         errors = {**blamed, **errors}
         failures.append(result)
         if "lost_keys" not in result:  # a module finishes the other keys before it reports a lost one
             batches.append(batch)
+
+    remaining = [item for item in items if item["key"] not in errors]
+    if was_split and len(remaining) > 1:
+        together = capture_failure(partial(work, remaining)) if errors else attempts[0]
+        if has_error_class(together, (_errors.OptionError,)):
+            conflict: ErrorRow = {"class": together["error_class"], "message": str(together["msg"])}
+            errors.update(dict.fromkeys([item["key"] for item in remaining], conflict))
+            failures.append(together)
     return IsolatedResult(_combine(attempts, failures), errors)
 
 

@@ -49,26 +49,24 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
     register_entries = vault.read(paths.signing_key(key_id) for key_id in sealed_keys)
     generation_times = {}
     for key_id, sealed_key in sealed_keys.items():
-        recorded_times = _list_archived_times(revisions[key_id], host, sealed_key)
-        registered_time = _read_registered_time(register_entries.get(paths.signing_key(key_id)))
-        if registered_time:
-            recorded_times.append(registered_time)
-        if recorded_times:
-            generation_times[key_id] = min(recorded_times)
+        recorded_time = _find_archived_time(revisions[key_id], host, sealed_key)
+        if recorded_time is None:
+            recorded_time = _read_registered_time(register_entries.get(paths.signing_key(key_id)))
+        if recorded_time:
+            generation_times[key_id] = recorded_time
 
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
     return KeyRecords(generation_times, archived, bans.read_times(vault, sealed_keys))
 
 
-def _list_archived_times(
+def _find_archived_time(
     revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
-) -> list[datetime.datetime]:
-    """Return the creation times of this host's revisions that name this sealed key."""
-    creation_times = []
+) -> datetime.datetime | None:
+    """Return the creation time of this host's first revision with this sealed key. Anybody can add a later one."""
     for revision in revisions:
         if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
-            creation_times.append(times.parse(revision.created))
-    return creation_times
+            return times.parse(revision.created)
+    return None
 
 
 def _read_registered_time(entry: bytes | None) -> datetime.datetime | None:

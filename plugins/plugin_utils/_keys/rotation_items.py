@@ -56,7 +56,6 @@ class RotationItems:
         self._warn = warn
         keys = cast("list[DeclaredKey]", params["keys"])
         if params["only"]:
-            typed.require_keys(keys)
             keys = [item for item in keys if item.get("key") in params["only"]]
 
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")

@@ -21,12 +21,14 @@ class Peers:
 
     Attributes:
         exist: Whether there is any.
+        has_later_batches: Whether the play has ``serial``, and some hosts have yet to start.
         list_keys: Yields the references of their declared keys.
         list_results: Yields the name and the latest result of rotated_keys of each that has one.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
     """
 
     exist: bool = False
+    has_later_batches: bool = False
     list_keys: Callable[[], Iterable[str]] = tuple
     list_results: Callable[[], Iterable[tuple[str, Mapping[str, Any]]]] = tuple
     have_all_answered: Callable[[], bool] = lambda: True

@@ -83,13 +83,10 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
 
 
 def _check_before_spending(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:
-    """Stop the keys whose service files, issuer, recovery groups or task files are known to be unusable."""
+    """Stop the keys whose issuer, recovery groups or task files are known to be unusable."""
     orders = []
     owners = {}
     for key, key_lists in lists.items():
-        service_row = state.service_rows.get(key)
-        if service_row and service_row["error"]:
-            state.progress.fail(key, service_row["error"])
         # A successor that is ready needs no issuer; key_certificate checks that if its CSR has changed.
         if state.planned[key].plan.step is not NextStep.SWITCH:
             for item in key_lists.get("key_certificate", ()):

@@ -16,7 +16,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
@@ -69,6 +69,7 @@ class KeyProgress:
         is_stopped: No further step is taken for the key.
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
+        refusal: Why those tasks have failed, if they have.
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
         is_shown: Its plan has been printed.
@@ -80,6 +81,7 @@ class KeyProgress:
     is_stopped: bool = False
     is_replaced: bool = False
     asked: str | None = None
+    refusal: str | None = None
     is_confirmed: bool = False
     is_served: bool = False
     is_shown: bool = False
@@ -94,7 +96,7 @@ class Progress:
         key_ids: For each ID that the user has named, whether the host or the vault knows it.
         fresh_key_ids: The successors that this run has generated.
         removed: The old keys that this run has removed.
-        retries: The groups of restored keys that have yet to be tried apart from the others.
+        retries: The groups of rejected keys that have yet to be tried apart from the others.
         errors: By subject, the problems that are no single key's.
         outdated: The keys whose services or copies were out of date when the run began, until the role is told.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
@@ -152,7 +154,7 @@ def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]])
     for row in requests.waiting:
         if row["key"] in certify_problems:
             message = f"No certificate for {row['key']}: {certify_problems[row['key']]}"
-            progress.fail(row["declared_key"], IssuerRefused(message))
+            progress.of(row["declared_key"]).refusal = message
     if requests.served:
         _apply_notification(progress, requests, previous["notification"], services)
     return progress
@@ -168,6 +170,15 @@ def _apply_notification(
             progress.of(key).outcome = ""
         elif key in notification["confirmed"]:
             progress.of(key).is_confirmed = True
+
+    # A key that could not be restored may have failed only because of one that was.
+    recovered_services: set[str] = set()
+    for key in notification["recovered"]:
+        recovered_services.update(services.get(key, ()))
+    unrestored = [key for key in notification["errors"] if key not in notification["restored"]]
+    bystanders = [key for key in unrestored if recovered_services.intersection(services.get(key, ()))]
+    if bystanders:
+        progress.retries.append(bystanders)
 
     renewed = [key for key in notification["recovered"] if progress.of(key).is_replaced]
     suspects = _select_sharing(renewed, services)
@@ -185,7 +196,7 @@ def _select_sharing(keys: list[str], services: Mapping[str, Collection[str]]) ->
 
 
 def start_retry(progress: Progress) -> None:
-    """Let the next group of restored keys start again.
+    """Let the next group of rejected keys start again.
 
     If a service rejects one key, it fails for all the keys that it was given together. The keys are therefore tried
     again in halves, so that the others are renewed.
@@ -196,3 +207,4 @@ def start_retry(progress: Progress) -> None:
     progress.retry_count += 1
     for key in progress.retries.pop(0):
         progress.keys[key] = KeyProgress(is_shown=True)
+        progress.outdated.append(key)

@@ -104,13 +104,14 @@ def build_result(state: RotationState) -> TaskResult:
         outcome = "failed" if key_progress.error else key_progress.outcome
         if outcome:
             outcomes[key] = {"outcome": outcome, "key_id": key_progress.key_id, "error": key_progress.error}
+    rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
     result = {
         **build_changes(state),
         "results": progress.results,
         "key_ids": progress.key_ids,
         "lost": progress.lost,
         "outcomes": outcomes,
-        "switched": [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"],
+        "switched": list(dict.fromkeys([*rotated, *progress.requests.announced])),  # handlers may read it
         "removed": progress.removed,
     }
 

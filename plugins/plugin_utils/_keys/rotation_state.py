@@ -192,6 +192,13 @@ class RotationState:
         for location, error in errors.items():
             self.progress.fail(owners.get(location, location), error)
 
+    def leave(self, key: str) -> None:
+        """Leave a key to the run that has overtaken this one."""
+        progress = self.progress.of(key)
+        progress.outcome = "overtaken"
+        progress.is_stopped = True
+        self.warnings.append(f"{self.host}: another run has changed {key} meanwhile, so this run leaves it to that one")
+
     def mark_replaced(self, key: str, outcome: str) -> None:
         """Record that a key is ``renewed``; or, in check mode, that it would be that or ``rotated``."""
         progress = self.progress.of(key)

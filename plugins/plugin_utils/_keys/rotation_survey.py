@@ -6,10 +6,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    IssuerRefused,
+    RotationRefused,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
@@ -40,6 +44,9 @@ def survey(state: RotationState, peers: Peers) -> None:
     _warn_of_undeclared(state, undeclared)
     _read_services(state)
     _note_delivered(state)
+    if state.progress.is_first and state.criteria.compromised:
+        _excuse_unreadable(state)
+    _evaluate_refusals(state)
 
     keys = state.list_open()
     if not state.progress.is_first:
@@ -55,6 +62,7 @@ def survey(state: RotationState, peers: Peers) -> None:
             _exclude(state, key)
         elif _was_renewed_by_tasks(state, state.planned[key]):
             state.mark_replaced(key, "renewed")
+    _check_service_files(state)
 
 
 def _look_after_issuers(state: RotationState) -> None:
@@ -91,7 +99,7 @@ def _attach_inspections(state: RotationState) -> None:
 
 
 def _read_services(state: RotationState) -> None:
-    """Keep the host's report on the services. If their options are invalid, none of their keys is changed."""
+    """Keep the host's report on the services. Without one, none of their keys is changed."""
     reply = state.calls.take("services")
     if isinstance(reply, HostFailed):
         for key in state.items.served:
@@ -100,6 +108,38 @@ def _read_services(state: RotationState) -> None:
         state.service_rows = {row["key"]: row for row in reply.results}
         if not reply.relay["current"]:
             state.progress.outdated = list(state.service_rows)
+
+
+def _check_service_files(state: RotationState) -> None:
+    """Stop the keys that are about to change, and whose copies could not be written or whose services not verified."""
+    for planned in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.SWITCH, NextStep.DISCARD):
+        row = state.service_rows.get(planned.key)
+        if row and row["error"]:
+            state.progress.fail(planned.key, row["error"])
+
+
+def _excuse_unreadable(state: RotationState) -> None:
+    """In an incident, only warn of the keys that cannot be inspected. Its own search reports any stolen one."""
+    for key, progress in state.progress.keys.items():
+        row = state.service_rows.get(key)
+        is_served_stolen = row is not None and row["old_key_id"] in state.criteria.compromised
+        if progress.error and key not in state.inspections.rows and not is_served_stolen:
+            state.warnings.append(f"{state.host}: {key} is left as it is: {progress.error['message']}")
+            progress.error = None
+            _exclude(state, key)
+
+
+def _evaluate_refusals(state: RotationState) -> None:
+    """Stop the keys whose issuer's tasks have failed. That is no failure if another run has replaced the key."""
+    first_key_ids = {row["key"]: row["key_id"] for row in state.progress.results}
+    for key in state.list_open():
+        refusal = state.progress.of(key).refusal
+        if not refusal:
+            continue
+        if state.inspections.rows[key]["key_id"] == first_key_ids[key]:
+            state.progress.fail(key, IssuerRefused(refusal))
+        else:
+            state.leave(key)
 
 
 def _note_delivered(state: RotationState) -> None:
@@ -204,6 +244,23 @@ def _compare_with_peers(state: RotationState, peers: Peers) -> None:
     key_ids = _list_unarchived_decryption_keys(state)
     if key_ids:
         state.sharers = rotation_peers.find_sharers(key_ids, peers)
+    if key_ids and peers.has_later_batches:
+        _refuse_uncompared(state, key_ids)
+
+
+def _refuse_uncompared(state: RotationState, key_ids: Collection[str]) -> None:
+    """Stop the decryption keys that a host of a later batch may share. In the user's own play, only warn."""
+    for row in state.progress.results:
+        if row["key_id"] not in key_ids:
+            continue
+        message = (
+            f"{row['key']} is not archived, so it is unknown whether a host of a later batch decrypts with it too. "
+            "Rotate it without batches, or set split_shared: true to give this host its own key"
+        )
+        if state.params["handlers"]:
+            state.warnings.append(message)
+        else:
+            state.progress.fail(row["key"], RotationRefused(message))
 
 
 def _require_known_key_ids(state: RotationState, peers: Peers) -> None:

@@ -404,7 +404,7 @@ def _write_report(
         if description in copies_in_use:
             continue
         search = searches.get(rotation["host"])
-        if search and search.failure:
+        if search and (search.failure or search.problem):
             unconfirmed.append(description)
         else:
             replaced.append(description)

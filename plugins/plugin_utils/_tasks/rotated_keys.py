@@ -19,8 +19,9 @@ rotate calls this module again afterwards (rotation_progress.py).
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
@@ -88,7 +89,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
     items = RotationItems(params, task.host, task.warn)
-    rotation_peers.require_known_paths(params["only"], items.rotated, peers)
+    rotation_peers.require_known_paths(params["only"], [item["key"] for item in params["keys"]], peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
 
     progress = Progress()
@@ -117,7 +118,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
 
 def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     """Take every step that is possible now."""
-    rotation_survey.survey(state, peers)  # 1
+    _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
     if state.progress.is_first:
         _record_findings(task, state)
     state.accept_plans(state.planned)
@@ -126,21 +127,25 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         return
     rotation_survey.show_plans(state)
 
-    modules = _Modules(task, state)
-    is_interrupted = False
-    while True:
-        try:
-            if is_interrupted:
-                state.refresh(state.list_open())
-            _execute(state, modules)
-            break
-        except Overtaken as interruption:
-            _leave(state, interruption.keys)
-            is_interrupted = True
+    _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state)))
     rotation_results.request_tasks(state)
 
 
-def _execute(state: RotationState, modules: _Modules) -> None:
+def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> None:
+    """Call ``work``, and again for the other keys if another run has changed some. Its argument tells which it is."""
+    is_repeated = False
+    while True:
+        try:
+            work(is_repeated)
+            return
+        except Overtaken as interruption:
+            _leave(state, interruption.keys)
+            is_repeated = True
+
+
+def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False) -> None:
+    if is_repeated:
+        state.refresh(state.list_open())
     rotation_steps.finish(state, modules)  # 2
     rotation_steps.discard(state, modules)  # 3
     rotation_preparation.prepare(state, modules)  # 4
@@ -153,12 +158,7 @@ def _execute(state: RotationState, modules: _Modules) -> None:
 def _leave(state: RotationState, keys: Iterable[str]) -> None:
     """Leave keys to the run that has overtaken this one. The interrupted step starts again for the others."""
     for key in keys:
-        progress = state.progress.of(key)
-        progress.outcome = "overtaken"
-        progress.is_stopped = True
-        state.warnings.append(
-            f"{state.host}: another run has changed {key} meanwhile, so this run leaves it to that one"
-        )
+        state.leave(key)
     for taken in (state.discarded, state.prepared, state.switched):
         taken.clear()
     state.calls.take("keys")

@@ -9,4 +9,5 @@ keyops_key_owner: "{{ inventory_hostname }}"
 keyops_recovery_groups: []
 keyops_minimum_threshold: 2
 keyops_on_refusal: fail
+keyops_rotate_ahead: 30d
 keyops_strict: false

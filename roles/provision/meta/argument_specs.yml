@@ -74,6 +74,13 @@ argument_specs:
       keyops_state_dir:
         description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
+      keyops_rotate_ahead:
+        description:
+          - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
+          - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
+          - The role rotate renews it then, and the role provision warns.
+        type: str
+        default: 30d
       keyops_rotation_notify:
         description:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is

@@ -7,7 +7,7 @@
     keys: "{{ __keyops_wanted }}"
     issuer: "{{ keyops_issuer }}"
     notifies: "{{ keyops_rotation_notify is defined }}"
-    ahead: "{{ keyops_rotate_ahead | default(omit) }}"
+    ahead: "{{ keyops_rotate_ahead }}"
     predecessors: true
     key_owner: "{{ keyops_key_owner }}"
     recovery_groups: "{{ keyops_recovery_groups }}"

@@ -9,7 +9,8 @@ argument_specs:
     description:
       - For each key that is due, a new key is generated, archived and certified. It then replaces the old key, and the services
         are notified. An old decryption key is kept for its retention period; an old signing key is destroyed.
-      - The next run completes an interrupted one.
+      - If a service rejects a signing key, the old one is restored. A key's problem fails the host after its other keys. The next run
+        completes an interrupted one.
       - For a key on a card that is listed in C(keyops_exports), the new certificate is written to the card.
     options:
       keyops_keys:
@@ -90,7 +91,10 @@ argument_specs:
         description: Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
         type: str
       keyops_rotate_ahead:
-        description: A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
+        description:
+          - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
+          - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
+          - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
       keyops_rotate_keep:

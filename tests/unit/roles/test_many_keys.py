@@ -18,7 +18,6 @@ from jinja2.nativetypes import NativeEnvironment
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.recovery_places import recovery_places
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
 ROLES = Path(__file__).resolve().parents[3] / "roles"
 
@@ -30,12 +29,6 @@ def keys_of(number: int) -> list[dict]:
         {"key": f"/{n}.key", "certificate": f"/{n}.pem", "request": {"path": f"/{n}.csr"}, **common}
         for n in range(number)
     ]
-
-
-def rotated(keys: list[dict]) -> dict:
-    """All of them are due."""
-    rows = [{"key": item["key"], "next": f"{item['key']}.next", "state": "due"} for item in keys]
-    return {"keyops_rotation": {"results": rows}, "__keyops_rotation_keys": key_options(keys, "key_rotation")}
 
 
 def recovered(keys: list[dict]) -> dict:
@@ -53,7 +46,6 @@ def certified(keys: list[dict]) -> dict:
 @pytest.mark.parametrize(
     ("role", "name", "variables"),
     [
-        ("rotate", "__keyops_successors", rotated),
         ("recovery", "__keyops_destinations", recovered),
         ("certify", "__keyops_uncertified", certified),
     ],
@@ -63,7 +55,7 @@ def test_ten_times_the_keys_are_ten_times_the_work(
 ) -> None:
     environment = NativeEnvironment()
     environment.filters.update({**core.FilterModule().filters(), **mathstuff.FilterModule().filters()})
-    for own in (key_options, recovery_places, successor_keys):
+    for own in (key_options, recovery_places):
         environment.filters[f"keyops.lifecycle.{own.__name__}"] = own
     # Ansible hands a list to each filter, and Jinja alone a generator.
     environment.filters["items2dict"] = lambda items: {item["key"]: item["value"] for item in items}

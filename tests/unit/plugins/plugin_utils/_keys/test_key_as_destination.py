@@ -11,7 +11,6 @@ from pathlib import Path
 import authorities
 import pytest
 import removal_site
-import story
 from removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
@@ -32,11 +31,7 @@ def _install_certificate(site: Site, path: str) -> None:
 def _copy_certificate(site: Site, path: str) -> None:
     certificate = site.key_dir / "tls.pem"
     site.certify(site.keys[0]["key"], certificate, "digitalSignature")
-    story.run_flow(
-        "key_services",
-        keys=[{"key": site.keys[0]["key"], "certificate": str(certificate), "leaf": path}],
-        state_dir=str(site.host.folder / "state"),
-    )
+    site.host.run("key_services", keys=[{"key": site.keys[0]["key"], "certificate": str(certificate), "leaf": path}])
 
 
 def _export_with_force(site: Site, path: str) -> None:

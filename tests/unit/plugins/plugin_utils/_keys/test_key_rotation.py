@@ -121,7 +121,6 @@ def test_what_others_write_makes_no_key_old(rotated: RotationHost) -> None:
     before = times.format_time(begin - datetime.timedelta(hours=1))
     assert set(states(rotated, before=before).values()) == {"current"}
     assert rotated.plan()["mail"]["made"] == wanted["mail"]
-    # The file's own time is the earliest that anything can say.
     assert rotated.plan()["plain"]["made"] >= times.format_time(begin - datetime.timedelta(minutes=10))
 
 
@@ -132,9 +131,9 @@ def test_a_short_certificate_is_not_replaced_on_every_run(
     folder = rotated.host.folder
     story.openssl("x509", "-req", "-in", folder / "tls.csr", *signer, "-out", folder / "tls.pem")
     assert states(rotated)["tls"] == "current"
-    later(monkeypatch, 5)
+    later(monkeypatch, 4)
     assert states(rotated)["tls"] == "current"
-    later(monkeypatch, 1.5)
+    later(monkeypatch, 1)
     assert states(rotated)["tls"] == "due"
 
 

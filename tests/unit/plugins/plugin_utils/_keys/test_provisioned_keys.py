@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 import story
 
@@ -113,17 +115,17 @@ def test_a_signing_key_has_no_way_into_the_vault(scene, host):
     with pytest.raises(SigningUsageRefused) as raised:
         provision(scene, host, archived=("mail", "sign"))
     result = raised.value.result
-    assert result["generated"]["changed"] and "requested" not in result
-    assert [row["state"] for row in result["archived"]["results"]] == ["not archived", "refused"]
-    assert not list(host.folder.glob("*.csr")), "a key was certified before it was archived"
+    states = {Path(row["key"]).stem: row["state"] for row in result["archived"]["results"]}
+    assert states == {"mail": "archived", "sign": "refused"}
+    assert [path.name for path in host.folder.glob("*.csr")] == ["mail.csr"]
 
 
-def test_an_error_of_the_first_module_ends_it(scene, host):
+def test_an_unreadable_key_takes_no_part_in_later_steps_and_the_other_does(scene, host):
     (host.folder / "mail.key").write_text("something else")
     with pytest.raises(KeyUnreadable) as raised:
         provision(scene, host)
-    assert "archived" not in raised.value.result
-    assert not (host.folder / "sign.key").exists()
+    assert raised.value.result["archived"]["skipped"]
+    assert [path.name for path in host.folder.glob("*.csr")] == ["sign.csr"]
 
 
 def test_no_key_is_made_that_nobody_could_archive(scene, host):
