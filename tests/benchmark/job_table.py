@@ -14,9 +14,10 @@ from job_fleet import SSH, Fleet
 from measure import Played
 
 FIRST, AGAIN, ROTATE = "first run", "re-run", "rotate, nothing due"
+DUE = "all keys due"
 PING, PEER = "ping", "peer"
 #: How many times faster than the peer a run should be, by keys a host.
-_FASTER = {(2, FIRST): 1.0, (2, AGAIN): 2.5, (10, FIRST): 4.0, (10, AGAIN): 10.0}
+_FASTER = {(2, FIRST): 1.0, (2, AGAIN): 2.5, (10, FIRST): 4.0, (10, AGAIN): 10.0, (2, DUE): 0.8, (10, DUE): 3.0}
 _ROTATE_PINGS, _LINES = 2.5, 3
 #: The cost of one more host counts as flat if it grows by at most this factor from one interval to the next.
 _FLAT = 1.2

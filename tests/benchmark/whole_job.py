@@ -9,7 +9,7 @@
 Each P-256 key gets a CSR and a certificate from a file CA. We archive half of the keys and sign on the controller; the
 peer archives nothing and signs on the host. First runs are measured once, and the other plays in rounds, of which
 the median counts. CPU time is that of ansible-playbook and its children: it includes local hosts, but neither SSH hosts
-nor the OpenBao servers.
+nor the OpenBao servers. With "all keys due", both sides replace every key, CSR and certificate.
 
 The peer requires ``tests/tools/venv .build/venv-bench bench``, and the SSH hosts ``KEYOPS_FLEET=bench tests/fleet/up``.
 """
@@ -19,12 +19,13 @@ from __future__ import annotations
 import argparse
 import sys
 import tempfile
+import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
 from job_fleet import SSH, Fleet, Job
-from job_table import AGAIN, FIRST, PEER, PING, ROTATE, Setting, print_table
+from job_table import AGAIN, DUE, FIRST, PEER, PING, ROTATE, Setting, print_table
 from measure import BUILD, CHECKOUT, FOLDER, LOOP, OURS, PLAYS, Side, fresh_folder, install_library, play
 
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
@@ -43,7 +44,7 @@ _PEER = {FIRST: str(PLAYS / "peer.yml"), AGAIN: str(PLAYS / "peer.yml")}
 
 @dataclass(frozen=True)
 class Trial:
-    """One side's playbooks over one inventory. The first run must do the job, and the others must change nothing."""
+    """One side's playbooks over one inventory. The first run must do the job, and re-runs must change nothing."""
 
     setting: Setting
     side: Side
@@ -63,6 +64,18 @@ class Trial:
                 self.setting.add(what, play(self.side, playbook, changed=False, inventory=self.inventory))
         if self.job and self.job.hash_files() != digests:
             sys.exit(f"{self.setting.side} changed a key, a CSR or a certificate in a re-run.")
+
+    def renew_all(self) -> None:
+        if self.job is None:
+            return
+
+        digests = "".join(self.job.hash_files()).splitlines()
+        playbook = _PEER[AGAIN] if self.setting.side == PEER else "keyops.lifecycle.rotate"
+        variables = {"bench_renew": True, "keyops_rotate_before": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())}
+        self.setting.add(DUE, play(self.side, playbook, variables, True, self.inventory))
+        self.job.verify()
+        if set(digests).intersection("".join(self.job.hash_files()).splitlines()):
+            sys.exit(f"{self.setting.side} left a key, a CSR or a certificate as it was.")
 
 
 class Bench:
@@ -139,6 +152,11 @@ def measure(bench: Bench, options: argparse.Namespace) -> None:
         print(f"Round {number + 1} of {options.rounds}", file=sys.stderr)
         for trial in trials:
             trial.run_again()
+    for number in range(options.rounds):  # last, so that no re-run has old keys to inspect
+        print(f"Renewal {number + 1} of {options.rounds}", file=sys.stderr)
+        time.sleep(1)  # a key's age is recorded in seconds
+        for trial in trials:
+            trial.renew_all()
     print_table([trial.setting for trial in trials])
 
 

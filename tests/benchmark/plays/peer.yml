@@ -11,6 +11,7 @@
         path: "{{ item.path }}.key"
         type: ECC
         curve: secp256r1
+        force: "{{ bench_renew | default(false) }}"
       loop: "{{ bench_keys }}"
 
     - name: Create CSRs
@@ -21,6 +22,7 @@
         subject_alt_name: ["DNS:{{ item.name }}"]
         key_usage: ["{{ item.key_usage }}"]
         key_usage_critical: true
+        force: "{{ bench_renew | default(false) }}"
       loop: "{{ bench_keys }}"
 
     - name: Issue certificates
@@ -31,4 +33,5 @@
         ownca_path: "{{ bench_ca }}.pem"
         ownca_privatekey_path: "{{ bench_ca }}.key"
         ownca_not_after: +90d
+        force: "{{ bench_renew | default(false) }}"
       loop: "{{ bench_keys }}"
