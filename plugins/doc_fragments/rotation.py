@@ -65,6 +65,14 @@ options:
         description: >-
           Absolute path of the CSR. The successor's CSR has the suffix C(.next), and is renamed together with the key.
         type: path
+      chain:
+        description: A file with the CA certificates. Their expiry counts if O(keys[].certificate) has no chain.
+        type: path
+        version_added: 1.1.0
+      fullchain:
+        description: A file with the certificate and its chain, which counts like O(keys[].chain).
+        type: path
+        version_added: 1.1.0
       rotation_dir:
         description:
           - Absolute path of a directory on the same file system for the files of successor and predecessors.

@@ -58,6 +58,14 @@ options:
         type: list
         elements: path
         default: []
+      chain:
+        description: A file with the CA certificates. Their expiry counts if O(keys[].certificate) has no chain.
+        type: path
+        version_added: 1.1.0
+      fullchain:
+        description: A file with the certificate and its chain, which counts like O(keys[].chain).
+        type: path
+        version_added: 1.1.0
       rotation_dir:
         description: The directory of the key's successor and predecessors, if it has one, for RV(kept_files).
         type: path

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 import story
-from authorities import authority, verify_with_openssl
+from authorities import EC, authority, verify_with_openssl
 from local_play import CHECKOUT
 from outside import inspect_vault, key_id
 
@@ -70,12 +70,13 @@ class Fleet:
         self.hosts[name] = {**own, **variables}
         return self.hosts[name]["keyops_keys"]
 
-    def run(self, playbook, **variables):
+    def run(self, playbook, arguments=(), **variables):
         common = {"ansible_connection": "local", "keyops_vault": {"path": str(self.scene.vault_path)}, **variables}
         inventory = {"all": {"hosts": self.hosts, "vars": {**common, "keyops_recovery_groups": self.scene.groups()}}}
         (self.folder / "inventory.json").write_text(json.dumps(inventory))
         (self.folder / "calls").write_text("")
         command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "inventory.json", playbook]
+        command += arguments
         done = subprocess.run(
             command, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=600
         )
@@ -148,6 +149,33 @@ def test_a_rotation_is_the_same_pass(fleet):
     rotated = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d", keyops_rotate_key_ids=[old])
     assert rotated.status == 0 and key_id(fleet.folder / "web/mail.key") != old, rotated.text
     fleet.check_certified("web")
+
+
+def test_the_role_rotate_creates_the_vault_compares_hosts_and_runs_handlers(fleet):
+    """Two hosts have moved in with the same decryption key, which is not archived, and the vault does not exist yet."""
+    shared = story.openssl("genpkey", "-algorithm", "X25519")
+    key_ids = []
+    for name in ("a", "b"):
+        mail, login = fleet.add(name)
+        mail.update(algorithm="x25519", archive=False)
+        Path(mail["key"]).write_bytes(shared)
+        Path(login["key"]).write_bytes(story.openssl("genpkey", *EC))
+        for item in (mail, login):
+            del item["request"]
+            Path(item["key"]).chmod(0o600)
+            key_ids.append(key_id(Path(item["key"])))
+
+    handler = {"listen": "keyops key rotated", "debug": {"msg": "HANDLED {{ keyops_rotation.switched | join(' ') }}"}}
+    play = {"hosts": "all", "gather_facts": False, "roles": ["keyops.lifecycle.rotate"], "handlers": [handler]}
+    (fleet.folder / "play.json").write_text(json.dumps([play]))
+    done = fleet.run("play.json", keyops_rotate_key_ids=key_ids)
+    assert done.status == 2 and "is also in use on a" in done.text and "is also in use on b" in done.text, done.text
+    assert sorted(re.findall(r'"HANDLED (.*)"', done.text)) == [f"{fleet.folder}/{name}/login.key" for name in "ab"]
+    assert f"signing/{key_id(fleet.folder / 'a/login.key')}" in inspect_vault(fleet.scene.vault_path).objects
+
+    done = fleet.run("keyops.lifecycle.rotate", keyops_rotate_key_ids=key_ids[:1], arguments=["-e", "keyops_serial=1"])
+    assert done.status == 2 and "a host of a later batch" in done.text, done.text
+    assert [(fleet.folder / name / "mail.key").read_bytes() for name in "ab"] == [shared] * 2
 
 
 def test_a_run_evaluates_the_keys_of_a_host_once(fleet):

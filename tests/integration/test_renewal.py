@@ -16,7 +16,7 @@ import pytest
 import story
 from authorities import authority
 from cryptography import x509
-from estate import Estate
+from estate import TLS, Estate
 from outside import inspect_vault, key_id
 from renewing import Roles, Service
 
@@ -217,6 +217,17 @@ def test_the_crl_is_renewed_when_no_key_is_due(site, advance):
     assert site.rotate(item, check_mode=True)["changed"] and crl.read_bytes() == before
     assert site.rotate(item)["outcomes"] == {}
     assert x509.load_der_x509_crl(crl.read_bytes()).next_update_utc > times.now()
+
+
+@pytest.mark.parametrize("option", ["chain", "fullchain"])
+def test_a_chain_in_a_file_of_its_own_counts(site, tmp_path, option):
+    root = site.estate.authority
+    site.estate.authority = authority(tmp_path / "intermediate", root, days=2)
+    item = {**site.estate.plant("www", *TLS), option: str(site.host.folder / "chain.crt")}
+    Path(item[option]).write_bytes(site.estate.authority.certificate.read_bytes())
+    result = site.rotate(item)
+    assert list_outcomes(result) == {"www": "rotated"} and "in its chain" in result["results"][0]["reasons"][0]
+    assert site.rotate(item)["outcomes"] == {}
 
 
 def test_a_renewal_does_not_make_a_key_younger(site, advance):

@@ -176,7 +176,9 @@ class Machine:
 
         vault = None
         if params["vault"]:
-            vault = open_vault(params["vault"], check_mode, may_create_vault, accepts_missing_vault)
+            vault = open_vault(
+                params["vault"], check_mode, may_create_vault, accepts_missing_vault and not may_create_vault
+            )
         try:
             actor = "tester@controller"
             expected = guard.watch(vault) if guard else None

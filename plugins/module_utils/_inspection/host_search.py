@@ -125,7 +125,15 @@ def _select_directories(options: protocol.SearchOptions) -> tuple[list[str], lis
 def build_found_item(key: str) -> protocol.KeyItem:
     """Return an item like those of the option ``keys``, with default options, for a path or URI that a search found."""
     return protocol.KeyItem(
-        key=key, passphrase=None, pin=None, usage=None, certificate=None, certificates=[], rotation_dir=None
+        key=key,
+        passphrase=None,
+        pin=None,
+        usage=None,
+        certificate=None,
+        certificates=[],
+        chain=None,
+        fullchain=None,
+        rotation_dir=None,
     )
 
 

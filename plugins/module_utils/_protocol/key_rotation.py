@@ -30,6 +30,8 @@ class KeyItem(ExistingKeyItem):
     algorithm: str | None
     certificate: str | None
     request: str | None
+    chain: str | None
+    fullchain: str | None
     rotation_dir: str | None
     issuer_id: str | None
     acme: AcmeServerOption | None

@@ -27,6 +27,8 @@ class KeyItem(ExistingKeyItem):
     usage: str | None
     certificate: str | None
     certificates: list[str]
+    chain: str | None
+    fullchain: str | None
     rotation_dir: str | None
 
 

@@ -188,16 +188,34 @@ def _read_successor_chain(item: KeyItem, key_id: str) -> CertificateFile | None:
     return chain
 
 
-def _find_chain_expiry(current: CertificateFile) -> str | None:
-    """Return the earliest expiry among the issuers of a file's first certificate that the file holds, or None."""
-    if len(current.certificates) == 1:
+def _find_chain_expiry(item: KeyItem, current: CertificateFile) -> str | None:
+    """Return the earliest expiry among the issuers that are installed with a file's first certificate, or None."""
+    leaf = current.certificates[0]
+    issuers = current.certificates[1:] or _read_separate_chain(item)
+    if not issuers:
         return None
+
     expiry_times = []
-    for issuer in current.select_chain(current.certificates[0].key_id).parts[1:]:
+    for issuer in ca_replies.build_path([leaf, *issuers], leaf.key_id)[1:]:
         not_after = describe.describe_certificate(issuer)["not_after"]
         if not_after:
             expiry_times.append(not_after)
     return min(expiry_times, default=None)
+
+
+def _read_separate_chain(item: KeyItem) -> list[CertificateFacts]:
+    """Return the CA certificates in a key's files ``chain`` and ``fullchain``."""
+    certificates = []
+    for path in (item["chain"], item["fullchain"]):
+        if not path or not os.path.isabs(path):
+            continue
+        try:
+            file = certificate_files.read(path)
+        except (FileError, FormatError):  # key_services reports that, without failing the key's inspection
+            continue
+        if file:
+            certificates += [certificate for certificate in file.certificates if certificate.is_authority]
+    return certificates
 
 
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
@@ -216,7 +234,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     return CurrentCertificate(
         not_before=description["not_before"],
         not_after=description["not_after"],
-        chain_not_after=_find_chain_expiry(current),
+        chain_not_after=_find_chain_expiry(item, current),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex() if item["acme"] else None,
     )

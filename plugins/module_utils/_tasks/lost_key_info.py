@@ -50,7 +50,15 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
     return {
         "state_dir": params["state_dir"],
         "keys": [
-            {**item, "usage": None, "certificate": None, "certificates": [], "rotation_dir": None}
+            {
+                **item,
+                "usage": None,
+                "certificate": None,
+                "certificates": [],
+                "chain": None,
+                "fullchain": None,
+                "rotation_dir": None,
+            }
             for item in params["keys"]
         ],
         "search": None,

@@ -153,8 +153,20 @@ class DeclaredKey(TypedDict, total=False):
         Option("How the host checks that the services use a new key: by `port` or by `command`.", ["key_services"]),
     ]
     leaf: Annotated[str, Option("A file to maintain with the key's certificate alone.", ["key_services"])]
-    chain: Annotated[str, Option("A file to maintain with the intermediate CA certificates.", ["key_services"])]
-    fullchain: Annotated[str, Option("A file to maintain with the certificate and its chain.", ["key_services"])]
+    chain: Annotated[
+        str,
+        Option(
+            "A file to maintain with the intermediate CA certificates.",
+            ["key_rotation", "key_services", "private_key_info"],
+        ),
+    ]
+    fullchain: Annotated[
+        str,
+        Option(
+            "A file to maintain with the certificate and its chain.",
+            ["key_rotation", "key_services", "private_key_info"],
+        ),
+    ]
     rotation_dir: Annotated[
         str,
         Option(

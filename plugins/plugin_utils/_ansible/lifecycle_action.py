@@ -377,7 +377,7 @@ class LifecycleAction(ModuleRunner):
             return None
         check_mode = bool(self._task.check_mode)
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
-        return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
+        return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault and not make)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
         """Append the IDs that the task returns to a file on the controller, because Ansible may mask them in output.

@@ -48,9 +48,10 @@ def survey(state: RotationState, peers: Peers) -> None:
         _excuse_unreadable(state)
     _evaluate_refusals(state)
 
-    keys = state.list_open()
     if not state.progress.is_first:
         _compare_with_peers(state, peers)
+
+    keys = state.list_open()
     unsettled = [key for key in keys if not state.progress.of(key).is_replaced]
     rows = [state.inspections.rows[key] for key in unsettled]
     state.advice, warnings = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
