@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from datetime import datetime
 from itertools import product
@@ -217,13 +216,13 @@ def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: PermissionTest
 def test_a_job_renews_its_secret_id(cluster: Cluster, trier: PermissionTester, tmp_path: Path) -> None:
     """One that a server has cut short, as the archiver's own policy lets it, for one that has all of its time."""
     approle = f"{ROLES}/keyops-archiver"
-    cluster.root("POST", approle, {"secret_id_ttl": 10})
+    cluster.root("POST", approle, {"secret_id_ttl": "10h"})
     first = cluster.root("POST", f"{approle}/secret-id", {})["data"]["secret_id"]
     cluster.root("POST", approle, {"secret_id_ttl": "90d"})
     role_id = cluster.root("GET", f"{approle}/role-id")["data"]["role_id"]
     address = {"BAO_ADDR": cluster.nodes[0].url, "BAO_CACERT": str(cluster.ca_cert)}
     place = ScheduledJob(tmp_path, **address, BAO_ROLE_ID=role_id, BAO_SECRET_ID=first)
-    time.sleep(5)
+    place.clock_offset = 6 * 3600
     assert place.run() == (0, "") and place.read("used") == first, place.read("log/job/job.log")
     assert place.run() == (0, "") and place.read("used") != first
     renewed = place.read("used")

@@ -12,6 +12,12 @@ import sys
 from pathlib import Path
 
 RUNNER = Path(__file__).parents[2] / "roles" / "schedule" / "files" / "keyops_job"
+_RUN_LATER = """
+import runpy, time
+read_real_time = time.time
+time.time = lambda: read_real_time() + {offset}
+runpy.run_path({runner!r}, run_name="__main__")
+"""
 GOOD_STATISTICS = {"keys": {"archived": 2, "present": 1}, "hosts": {"failed": 0}, "log": None}
 
 
@@ -31,6 +37,7 @@ class ScheduledJob:
         ``environment`` goes into the job's environment file.
         """
         self.folder = folder
+        self.clock_offset = 0  # the seconds by which the job's clock is ahead
         for name in ("state/job", "log/job", "metrics"):
             (folder / name).mkdir(parents=True)
         (folder / "numbers").write_text(numbers)
@@ -74,7 +81,10 @@ class ScheduledJob:
 
     def start(self) -> subprocess.Popen:
         """Start the job without waiting for it to exit."""
-        command = [sys.executable, "-IB", str(RUNNER), "--now", str(self.folder / "job.json")]
+        program = [str(RUNNER)]
+        if self.clock_offset:
+            program = ["-c", _RUN_LATER.format(offset=self.clock_offset, runner=str(RUNNER))]
+        command = [sys.executable, "-IB", *program, "--now", str(self.folder / "job.json")]
         return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def run(self) -> tuple[int, str]:
