@@ -32,6 +32,9 @@ def request_tasks(state: RotationState) -> None:
     requests = state.progress.requests
     has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
     requests.resumes = has_requests and not state.check_mode
+    for key in state.list_open(state.planned):
+        if state.planned[key].plan.step is NextStep.NONE:  # the next task need not inspect it
+            state.progress.of(key).is_stopped = True
 
 
 def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
@@ -78,13 +81,19 @@ def _request_notification(state: RotationState) -> None:
         elif state.needs_notification(key):
             requests.announced.append(key)
 
+    # While certificates are being obtained, outdated services wait, so that they are notified only once.
+    outdated: list[str] = []
+    if state.check_mode or not (requests.waiting or requests.uncertified):
+        outdated = progress.outdated
+        progress.outdated = []
+
     requests.served = list(requests.announced)
     for key in state.items.served:
         is_renewed = progress.of(key).outcome == "renewed" and not progress.of(key).is_served
-        is_outdated = key in progress.outdated and progress.of(key).outcome != "overtaken"
+        is_outdated = key in outdated and progress.of(key).outcome != "overtaken"
         if key not in requests.announced and (is_renewed or is_outdated):
             requests.served.append(key)
-    progress.outdated = []
+
     for key in requests.served:
         progress.of(key).is_served = True
     requests.handlers = state.params["handlers"] and bool(requests.announced)
