@@ -207,7 +207,9 @@ def _describe_installed_certificates(
         path = key.item.get("certificate")
         if not path or not key.facts:
             continue
-        item = cast("key_rotation.KeyItem", {"passphrase": None, **key.item, "acme": None})
+        item = cast(
+            "key_rotation.KeyItem", {"passphrase": None, "chain": None, "fullchain": None, **key.item, "acme": None}
+        )
         try:
             current = rotation_certificates.describe_current(item, key.facts.key_id, state_dir)
         except KeyopsError as error:

@@ -69,6 +69,14 @@ class _Locations:
     unsummarized: int = 0
 
 
+class _KeyIdsWithOrigin(dict[str, str]):
+    """The result of ``find_expected``. It keeps what was read, so that ``record_changes`` need not read that again."""
+
+    def __init__(self, origin: _Locations) -> None:
+        super().__init__(origin.expected)
+        self.origin = origin
+
+
 def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
     """Return, by path or PKCS#11 URI, the IDs of the archived keys that are expected on a host.
 
@@ -77,10 +85,10 @@ def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
     try:
         locations = _read_locations(vault, [host])[host]
         if locations.last_note or has_notes(vault):
-            return locations.expected
+            return _KeyIdsWithOrigin(locations)
     except VaultForbidden:
         return derive_from_records(vault).get(host, {})
-    return _create_notes_from_records(vault).get(host, {})
+    return _KeyIdsWithOrigin(_Locations(_create_notes_from_records(vault).get(host, {}), last_note=0))
 
 
 def find_expected_by_host(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
@@ -136,7 +144,7 @@ def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: M
         return
 
     # Summarizing comes first, and covers only notes that were read. So it cannot omit the note of a concurrent run.
-    locations = _read_locations(vault, [host])[host]
+    locations = previous.origin if isinstance(previous, _KeyIdsWithOrigin) else _read_locations(vault, [host])[host]
     _summarize_if_due(vault, host, locations)
 
     name = _hash_host_name(host)

@@ -5,7 +5,7 @@
 # The user's tasks run once for each certificate, so that a failure affects only its key. Other issuers run once for all.
 - name: Ask the issuer
   ansible.builtin.include_tasks: ask_{{ __keyops_current_issuer.kind }}.yml
-  loop: "{{ (__keyops_uncertified | map('last') | list)[:none if __keyops_current_issuer.kind == 'tasks' else 1] }}"
+  loop: "{{ (__keyops_uncertified | map('last') | list)[: none if __keyops_current_issuer.kind == 'tasks' else 1] }}"
   loop_control:
     loop_var: __keyops_waiting_row
     label: "{{ __keyops_waiting_row.certificate }}"

@@ -27,6 +27,5 @@
   ansible.builtin.fail:
     msg: >-
       {%- for key, cause in __keyops_certify_problems.items() -%}
-      {{ '' if key in __keyops_certified | default([]) else 'No certificate for ' }}{{ key }}: {{ cause }}{{ '' if loop.last else '. ' }}
-      {%- endfor -%}
+      {{ '' if key in __keyops_certified | default([]) else 'No certificate for ' }}{{ key }}: {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
   when: __keyops_certify_problems | length > 0 and __keyops_defers_failure is undefined  # rotate fails at its own end

@@ -7,4 +7,5 @@ __keyops_has_own_tasks: "{{ keyops_rotation_notify is defined or __keyops_runs_h
 # The role rotate names the keys whose services it needs.
 __keyops_served_keys: >-
   {{ keyops_keys | keyops.lifecycle.key_options('key_services', keyops_issuer, keyops_rotation_notify is defined) if __keyops_rotation_round is undefined
-     else keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_rotation_round.served)) | keyops.lifecycle.key_options('key_services', keyops_issuer, true) }}
+     else keyops_keys | selectattr('key', 'in', dict.fromkeys(__keyops_rotation_round.served))
+       | keyops.lifecycle.key_options('key_services', keyops_issuer, true) }}

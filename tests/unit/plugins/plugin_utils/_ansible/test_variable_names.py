@@ -26,7 +26,6 @@ RELEASED = {
     "keyops_agent_certified",  # in tests/released/0a87812.json
     "keyops_agent_on_card",  # in a default of the role agent, which an inventory may have copied
     "keyops_request",  # an input of the role testing
-    "keyops_rotation",  # the handler of the role rotate offers it to other handlers
 }
 
 
