@@ -25,7 +25,9 @@
       ansible.builtin.set_fact:
         __keyops_notification_failure: null
   rescue:
-    # Ansible passes the result to a rescue section even if no_log hides it, so its message is not used.
+    # Ansible passes the result to a rescue section even if no_log hides it.
     - name: Note that they have failed
       ansible.builtin.set_fact:
-        __keyops_notification_failure: keyops_rotation_notify or a handler failed; see its output above
+        __keyops_notification_failure: >-
+          keyops_rotation_notify or a handler failed
+          ({{ 'see above' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('see above') }})
