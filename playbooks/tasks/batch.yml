@@ -34,7 +34,7 @@
       ignore_unreachable: true
       check_mode: false
       changed_when: false
-      failed_when: false
+      failed_when: false  # only the connection counts, and the next task checks it
       when: keyops_keys | default([]) != [] or keyops_tokens | default([]) != []
 
     - name: Fail if the host is unreachable
