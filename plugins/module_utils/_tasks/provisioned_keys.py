@@ -112,6 +112,6 @@ def load_flow(module: str) -> Flow:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_certificate
 
         return key_certificate.run
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_services
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import service_updates
 
-    return key_services.run
+    return service_updates.run

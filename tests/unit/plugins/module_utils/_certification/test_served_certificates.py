@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
     command_probe,
     served_certificates,
     tls_probe,
+    verify_option,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
@@ -190,14 +191,14 @@ def run_script(script: str, **environment: str) -> str | None:
 )
 def test_an_invalid_option_is_refused(given, message) -> None:
     with pytest.raises(OptionError, match=message):
-        served_certificates.check_option(option(**given), True)
+        verify_option.check(option(**given), True)
 
 
 def test_only_a_port_needs_a_certificate() -> None:
-    served_certificates.check_option(option(command=["true"]), False)
-    served_certificates.check_option(option(port=443, address="::1", server_name="example.test"), True)
+    verify_option.check(option(command=["true"]), False)
+    verify_option.check(option(port=443, address="::1", server_name="example.test"), True)
     with pytest.raises(OptionError, match="certificate is missing"):
-        served_certificates.check_option(option(port=443), False)
+        verify_option.check(option(port=443), False)
 
 
 @pytest.mark.parametrize("version", VERSIONS)
