@@ -1,10 +1,13 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Faster imports on a host, where the collection arrives as a zip file of sources.
+"""Faster imports on a host, where a module arrives as a zip file of sources (ADR 0012).
 
-Python's ``zipimport`` compiles each source once to learn its file name and again to run it, which is a third of the
-time that a host spends on our code. This importer takes the name from the zip file's directory.
+Python's ``zipimport`` compiles each source once to learn its file name and again to run it. This importer takes the
+name from the zip file's directory.
+
+No module imports this file. The controller puts its text before Ansible's own code in the script that a host runs
+(ansible_internals.py), so it may import only the standard library.
 """
 
 from __future__ import annotations
@@ -28,12 +31,7 @@ class ZipImporter(zipimport.zipimporter):
         return f"{self.archive}/{self.prefix}{relative_path}"
 
 
-def install_zip_importer(loader: object) -> None:
-    """Use ``ZipImporter`` for all later imports, if the caller's ``loader`` shows that it runs from a zip file."""
-    if not isinstance(loader, zipimport.zipimporter) or ZipImporter in sys.path_hooks:
-        return
+def install_zip_importer() -> None:
+    """Use ``ZipImporter`` for the zip files that are added to the search path from now on."""
     gc.set_threshold(_GC_THRESHOLD)
     sys.path_hooks.insert(0, ZipImporter)
-    for path, importer in list(sys.path_importer_cache.items()):
-        if isinstance(importer, zipimport.zipimporter):
-            del sys.path_importer_cache[path]

@@ -5,12 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _importing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-
-_importing.install_zip_importer(getattr(__spec__, "loader", None))  # modules import this file before all others
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 #: The action removes every option with these suboptions before it calls a host (``list_vault_options``).
 VAULT = {

@@ -13,23 +13,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     ber,
     certificate_parts,
-    certificate_signature,
     der,
     pem,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-
-try:
-    from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
-except ImportError as error:
-    record_missing_library(error)
 
 _SIGNED_DATA = der.oid("1.2.840.113549.1.7.2")
 #: AD CS labels its PKCS#7 as CERTIFICATE.
@@ -148,8 +141,10 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
     used = {(certificate.subject, certificate.facts.key_id) for certificate in path}
     used_subjects = {certificate.subject for certificate in path}
     named = [candidate for candidate in candidates if candidate.subject == last.issuer]
-    signers = [candidate for candidate in named if _has_signed(candidate, last)]
-    issuers = signers or named
+    issuers = named
+    if len(named) > 1:
+        signers = [candidate for candidate in named if _has_signed(candidate, last)]
+        issuers = signers or named
     unused = [issuer for issuer in issuers if (issuer.subject, issuer.facts.key_id) not in used]
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, bool]:
@@ -163,6 +158,12 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
 
 
 def _has_signed(issuer: _Candidate, certificate: _Candidate) -> bool:
+    # Not at the top: loading x509 takes about 50 ms per call, and the names are rarely ambiguous.
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+
     try:
         signed = x509.load_der_x509_certificate(certificate.facts.der)
         issuer_key = x509.load_der_x509_certificate(issuer.facts.der).public_key()

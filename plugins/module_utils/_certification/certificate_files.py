@@ -118,3 +118,13 @@ def build_new_file(item: Target, existing: safe_files.ExistingFile | None, ders:
         content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
         protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
     return safe_files.NewFile(path, content, **protection, inherit_attributes=True)
+
+
+def complete_chain(new_ders: list[bytes], old: CertificateFile | None) -> list[bytes]:
+    """Return the new certificates, with the old file's chain if the CA sent only the leaf and that chain matches it."""
+    if len(new_ders) > 1 or old is None or len(old.certificates) < 2:
+        return new_ders
+    # Not at the top: most CAs send their chain.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
+
+    return kept_chains.complete_chain(new_ders, [certificate.der for certificate in old.certificates])

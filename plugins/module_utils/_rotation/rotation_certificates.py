@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     CertificateVerdict,
     CurrentCertificate,
@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
+_SUBJECT_ALT_NAME = "2.5.29.17"
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
 _PLAIN_PEM_BLOCK = re.compile(
     rb"^-----BEGIN CERTIFICATE-----\r?\n(?:[A-Za-z0-9+/=]{1,76}\r?\n)+-----END CERTIFICATE-----\r?$", re.MULTILINE
@@ -110,13 +111,9 @@ def convert_successor(item: KeyItem, key_id: str) -> list[str]:
     ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
         return []
-    # Not at the top: most runs switch no key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
-
     chain = ca_reply.select_chain(key_id)
     current = _read_current(item)
-    old_ders = [certificate.der for certificate in current.certificates] if current else []
-    ders = kept_chains.complete_chain([part.der for part in chain.parts], old_ders)
+    ders = certificate_files.complete_chain([part.der for part in chain.parts], current)
 
     if _is_der(current):
         content = ders[0]
@@ -131,7 +128,7 @@ def convert_successor(item: KeyItem, key_id: str) -> list[str]:
         safe_files.replace(safe_files.NewFile(path, content, **protection))
 
     warnings = _warn_of_dropped_names(item)
-    if len(ders) == 1 and len(old_ders) > 1:
+    if len(ders) == 1 and current and len(current.certificates) > 1:
         warnings.append(
             f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
             "not verify it; append its issuers' certificates, unless a root issued it"
@@ -279,7 +276,10 @@ def _warn_of_dropped_names(item: KeyItem) -> list[str]:
     new = certificate_files.read(get_successor_path(item))
     if new is None or not old.certificates or not new.certificates:
         return []
-    # Not at the top: most runs switch no key.
+    if _read_encoded_names(old.certificates[0]) == _read_encoded_names(new.certificates[0]):
+        return []
+
+    # Not at the top: most certificates keep their names.
     from cryptography import x509
 
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import list_alt_names
@@ -294,6 +294,12 @@ def _warn_of_dropped_names(item: KeyItem) -> list[str]:
     if not dropped:
         return []
     return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]
+
+
+def _read_encoded_names(certificate: CertificateFacts) -> bytes | None:
+    """Return the DER of a certificate's subject alternative names, or None if it has none."""
+    extensions = certificate_parts.read(certificate.der, tolerant=True).extensions or {}
+    return extensions.get(_SUBJECT_ALT_NAME)
 
 
 def _has_challenge_password(path: str) -> bool:

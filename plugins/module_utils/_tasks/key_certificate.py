@@ -324,23 +324,13 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
 
     old = _read_certificate(item)
     new_ders = [certificate.der for certificate in certificate_reading.parse(new["content"].encode(), path)]
-    new_file = certificate_files.build_new_file(item, existing, _complete_chain(new_ders, old))
+    new_file = certificate_files.build_new_file(item, existing, certificate_files.complete_chain(new_ders, old))
 
     backups = installed_certificates.build_backup_files(state_dir, old)
     backup_path = backups[0].path if backups else ""
     note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
     note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
     return _Installation(new_file, existing, [*backups, note_file], backup_path)
-
-
-def _complete_chain(new_ders: list[bytes], old: CertificateFile | None) -> Sequence[bytes]:
-    """Return the new certificates, with the old file's chain if the CA sent only the leaf and that chain matches it."""
-    if len(new_ders) > 1 or old is None or len(old.certificates) < 2:
-        return new_ders
-    # Not at the top: most CAs send their chain.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
-
-    return kept_chains.complete_chain(new_ders, [certificate.der for certificate in old.certificates])
 
 
 def _write_files(installations: Sequence[_Installation]) -> None:

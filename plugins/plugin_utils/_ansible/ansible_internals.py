@@ -8,7 +8,7 @@
 - ``_parse_returned_data`` parses the module's output. Ansible then acts on it (it registers secrets, displays warnings
   and sets facts), so the output is sanitized first.
 - ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
-  them.
+  them. The script that it returns gets a faster importer (module_utils/_importing.py).
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import dataclasses
 import gc
 import importlib
 import re
@@ -40,6 +41,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import h
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
 _UNEVALUATED = "__keyops_unevaluated"
+#: Where Ansible's script for a host ends its definitions, and starts to unpack and run the module.
+_START_OF_MAIN = b"\nif __name__ == "
 
 atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
 
@@ -96,11 +99,32 @@ class ModuleRunner(ActionBase):
         with _garbage_collector_disabled():
             built = super()._configure_module(module_name, module_args, task_vars)
         self.mask_module_options(module_args)
-        return built
+        return _add_importer(built)
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         """Force pipelining for Python modules, whatever the user has configured."""
         return module_style == "new"
+
+
+def _add_importer(built: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Return the result of ``_configure_module`` with the faster importer in its script."""
+    if dataclasses.is_dataclass(built[0]):  # since ansible-core 2.19
+        module: Any = built[0]
+        script = insert_importer(module.b_module_data)
+        return dataclasses.replace(module, b_module_data=script), *built[1:]
+    style, shebang, script, path = built
+    return style, shebang, insert_importer(script), path
+
+
+def insert_importer(script: bytes) -> bytes:
+    """Make a host's script install the importer before it loads anything from its zip file.
+
+    A script of an unknown form is returned as it is, which affects only its speed.
+    """
+    source = (Path(__file__).parents[2] / "module_utils" / "_importing.py").read_text(encoding="utf-8")
+    program = f"{source}\ninstall_zip_importer()\n"
+    statement = f"\nexec({program!r}, {{'__name__': 'keyops_importing'}})"
+    return script.replace(_START_OF_MAIN, statement.encode() + _START_OF_MAIN, 1)
 
 
 def load_filters() -> None:

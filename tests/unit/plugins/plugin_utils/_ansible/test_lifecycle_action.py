@@ -35,11 +35,13 @@ def test_garbage_collection_is_off_while_a_module_is_built_and_then_as_before(
 ) -> None:
     seen = []
 
-    def build(*_arguments: object) -> str:
+    built = ("new", "#!python", b"script", "path")
+
+    def build(*_arguments: object) -> tuple:
         seen.append(gc.isenabled())
         if fails:
             raise ValueError("not built")
-        return "built"
+        return built
 
     monkeypatch.setattr(ActionBase, "_configure_module", build)
     action = object.__new__(LifecycleAction)
@@ -50,7 +52,7 @@ def test_garbage_collection_is_off_while_a_module_is_built_and_then_as_before(
             with pytest.raises(ValueError, match="not built"):
                 action._configure_module("name", {}, {})
         else:
-            assert action._configure_module("name", {}, {}) == "built"
+            assert action._configure_module("name", {}, {}) == built
         assert (seen, gc.isenabled()) == ([False], enabled)
     finally:
         (gc.enable if before else gc.disable)()

@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The importer for Ansible's zip file, and its insertion into the script that a host runs."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import zipfile
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import insert_importer
+
+SCRIPT = """
+import json, sys, zipimport
+compiled, compile_source = [], zipimport._compile_source
+zipimport._compile_source = lambda path, source: compiled.append(path) or compile_source(path, source)
+if __name__ == "__main__":
+    sys.path.insert(0, {archive!r})
+    import inner.second
+    file = inner.second.__file__
+    print(json.dumps([compiled.count(file), file, inner.__path__, inner.second.NAME]))
+"""
+
+
+def run_script(script):
+    done = subprocess.run([sys.executable, "-I", "-"], input=script, capture_output=True, check=True)
+    return json.loads(done.stdout)
+
+
+def test_every_file_is_compiled_once(tmp_path: Path) -> None:
+    archive = tmp_path / "modules.zip"
+    with zipfile.ZipFile(archive, "w") as file:
+        file.writestr("inner/__init__.py", "")
+        file.writestr("inner/second.py", "NAME = __name__")
+    script = SCRIPT.format(archive=str(archive)).encode()
+
+    plain_count, *plain_facts = run_script(script)
+    count, *facts = run_script(insert_importer(script))
+
+    assert count == 1
+    assert count < plain_count, "Python compiles each file once by itself: remove _importing.py"
+    assert facts == plain_facts == [f"{archive}/inner/second.py", [f"{archive}/inner"], "inner.second"]
+
+
+def test_a_script_of_an_unknown_form_is_not_changed() -> None:
+    assert insert_importer(b"main()\n") == b"main()\n"
+
+
+def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path) -> None:
+    interpreter = tmp_path / "python"
+    interpreter.write_text(f'#!/bin/sh\ntee {tmp_path}/script | {sys.executable} "$@"\n')
+    interpreter.chmod(0o700)
+    options = {"keys": [{"key": str(tmp_path / "web.key"), "usage": "signature"}], "state_dir": str(tmp_path / "state")}
+    command = ["ansible", "localhost", "-m", "keyops.lifecycle.private_key", "-a", json.dumps(options)]
+    command += ["-e", f"ansible_python_interpreter={interpreter}"]
+
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (tmp_path / "web.key").exists()
+    assert b"install_zip_importer()" in (tmp_path / "script").read_bytes()
