@@ -127,6 +127,12 @@ services_outdated:
   returned: when this step was reached
   type: bool
   version_added: 1.0.0
+changed_keys:
+  description: The keys to pass as O(keyops.lifecycle.key_services#module:changed_keys).
+  returned: when this step was reached
+  type: list
+  elements: str
+  version_added: 1.1.0
 staged:
   description: The keys that wait in O(certify[].rotation_dir) for their first certificate. A later run moves them.
   returned: when there are any

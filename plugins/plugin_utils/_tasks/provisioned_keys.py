@@ -94,6 +94,7 @@ def run(task: _Task) -> TaskResult:
     if "certified" in outcome.steps:
         will_change = result["changed"] or "waiting" in outcome.steps["certified"]
         result["services_outdated"] = bool(task.params["serve"]) and (will_change or not _are_services_current(host))
+        result["changed_keys"] = _list_changed_keys(result, task.check_mode)
         result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
 
@@ -294,6 +295,17 @@ def _are_services_current(host: HostPass) -> bool:
         return False
     relay: UpdateReply = inspection.relay
     return relay["current"]
+
+
+def _list_changed_keys(result: TaskResult, check_mode: bool) -> list[str]:
+    """Return the keys whose change key_services may not see on the host.
+
+    These are the replaced keys and, in check mode, those that would get a certificate.
+    """
+    keys = [row["key"] for row in result["generated"].get("results", ()) if row["action"] == "replaced"]
+    if check_mode:
+        keys += [row["key"] for row in result["certified"].get("results", ()) if row["changed"] and row["key"]]
+    return keys
 
 
 def _warn_of_due_certificates(host: HostPass, outcome: PassResult, ahead: datetime.timedelta) -> list[str]:

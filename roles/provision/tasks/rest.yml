@@ -35,9 +35,7 @@
             name: keyops.lifecycle.services
             tasks_from: update.yml
           vars:
-            __keyops_changed_keys: >-
-              {{ __keyops_provisioned.generated.results | default([]) | selectattr('action', 'eq', 'replaced') | map(attribute='key') | list
-                 + (__keyops_provisioned.certified.results | default([]) | selectattr('changed') | map(attribute='key') | list if ansible_check_mode else []) }}
+            __keyops_changed_keys: "{{ __keyops_provisioned.changed_keys }}"
           when: __keyops_provisioned.services_outdated | default(false)
 
 - name: Fail where a key is lost

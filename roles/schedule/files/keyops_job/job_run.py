@@ -79,7 +79,11 @@ def run_playbook(job: Job, previous_head: dict | None, lock: int, log: TextIO) -
             pass_fds=(lock,),
         )
     except OSError as error:
-        raise Problem(UNUSABLE, "configuration", f"{command[0]} cannot be started: {error.strerror}") from None
+        message = (
+            f"{command[0]} cannot be started: {error.strerror}. Check keyops_schedule_ansible_playbook and the job's "
+            "directory, and run the role schedule again"
+        )
+        raise Problem(UNUSABLE, "configuration", message) from None
 
     try:
         return process.wait(timeout=job.options["timeout"])
