@@ -5,6 +5,7 @@ minor_changes:
     result for each key.
   - key_services, provision, rotate - the new option ``verify`` checks which certificate a service serves before the old key is destroyed.
   - rotate, services - if a service rejects a signing key or its certificate, the previous ones are restored and the run fails. The next run orders nothing.
+  - rotate - a missing key whose certificate or CSR exists fails the run, and any other missing key causes a warning.
   - rotate - a missing certificate is obtained, and a provisioned key that is due but not in ``keyops_keys`` causes a warning.
   - provision - warns of certificates that are due for renewal.
   - rotate - a certificate with a lifetime under ten days is due after half of it. The expiry of its chain counts too.

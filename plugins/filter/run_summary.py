@@ -162,9 +162,12 @@ def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
     CSR was still pending in that result count if the role certify has obtained their certificates since.
     """
     result = variables.get(name, {}).get("certified", {})
-    waiting = {row["key"] for row in result.get("waiting", ())}
-    own = {row["key"] for row in result.get("results") or () if row["changed"]}
-    return own | waiting.intersection(variables.get("__keyops_certified", ()))
+    certified = {row["key"] for row in result.get("results") or () if row["changed"]}
+    obtained = set(variables.get("__keyops_certified", ()))
+    for row in result.get("waiting", ()):
+        if row["key"] in obtained:
+            certified.add(row.get("declared_key", row["key"]))  # a staged key waits under another path
+    return certified
 
 
 def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
@@ -184,6 +187,9 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_O
             yield _Outcome({"key": key, "key_id": outcome["key_id"] or row.get("key_id")}, "rotated")
         elif outcome.get("outcome") == "renewed":
             yield _Outcome(row, "renewed")
+        elif outcome.get("error") and outcome["key_id"]:
+            text = f"switched, but NOT confirmed in service ({outcome['error']['class']})"
+            yield _Outcome({"key": key, "key_id": outcome["key_id"]}, text, True)
         elif outcome.get("outcome") != "delivered":
             problem = _describe_unrotated(row, outcome)
             if problem:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 import os
 import shutil
+import socket
 from functools import partial
 from pathlib import Path
 
@@ -188,6 +189,29 @@ def test_a_missing_certificate_is_obtained_for_the_same_key(site):
     assert read_id(item) == old_id and read_certificate(item)
 
 
+def test_a_deleted_key_fails_the_run_and_one_that_never_existed_warns(site):
+    deleted, new = site.item("deleted"), site.item("new")
+    site.provision(deleted)
+    os.remove(deleted["key"])
+    result = site.rotate(deleted, new)
+    assert list_outcomes(result) == {"deleted": "failed"} and "the playbook provision" in result["msg"]
+    assert [new["key"] in warning for warning in site.roles.warnings] == [True]
+
+    site.provision(deleted, new)
+    assert site.rotate(deleted, new)["outcomes"] == {} and site.roles.warnings == []
+
+
+def test_a_rotation_continues_when_its_successor_is_banned(site):
+    item = site.item("www")
+    site.provision(item)
+    site.estate.prepare(item, key_ids=[read_id(item)])
+    successor = {"key": f"{item['key']}.next"}
+    earlier_ids = [read_id(item), read_id(successor)]
+    site.ban(successor)
+    assert list_outcomes(site.rotate(item, compromised=earlier_ids[1:])) == {"www": "rotated"}
+    assert read_id(item) not in earlier_ids and not [name for name in site.list_files() if name.endswith(".next")]
+
+
 def test_a_due_key_that_the_inventory_lacks_is_named_and_provisioning_warns(site, advance):
     item = site.item("www")
     site.provision(item)
@@ -310,6 +334,7 @@ def test_a_rejected_certificate_is_rolled_back_and_not_ordered_again(site, advan
         result = site.rotate(item)
         assert result["error_class"] == "ServiceError" and "were restored" in result["msg"]
         assert (read_id(item), read_certificate(item)) == old and result["switched"] == []
+        assert result["outcomes"][item["key"]]["key_id"] is None
         assert (service.state, service.served, site.count_issued()) == ("active", [old[1]], 2)
 
     site.rejected = lambda certificate: False
@@ -327,6 +352,7 @@ def test_a_service_that_we_left_failed_is_not_taken_for_stopped(site):
     for _run in range(2):
         assert "THE SERVICES STILL FAIL" in site.rotate(item, **order)["msg"] and site.roles.down
         assert read_id(item) in order["key_ids"]
+    assert "the services last worked with" in site.roles.serve([item], site.issuer)["errors"][item["key"]]["message"]
 
     site.rejected = lambda certificate: False
     service.state = "inactive"  # after "systemctl reset-failed"
@@ -339,6 +365,22 @@ def test_a_service_that_was_stopped_stays_stopped_and_its_key_is_rotated(site):
     site.roles.services["web"] = service = Service(lambda: True, state="inactive")
     site.provision(item)
     assert list_outcomes(site.replace(item)) == {"www": "rotated"} and service.actions == []
+    assert ["verify.command was not run" in warning for warning in site.roles.warnings] == [True]
+
+
+def test_a_port_that_answers_is_verified_although_its_service_is_stopped(site):
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        verify = {"address": "127.0.0.1", "port": server.getsockname()[1], "timeout": 1}
+        item = site.item("www", reload=["web"], verify=verify)
+        site.roles.services["web"] = Service(lambda: True, state="inactive")
+        site.provision(item)
+        assert list_outcomes(site.replace(item)) == {"www": "rotated"}
+
+        server.listen()
+        site.ban(item)
+        result = site.rotate(item, compromised=[read_id(item)])
+    assert result["error_class"] == "ServiceError" and "name the service that uses this port" in result["msg"]
 
 
 def test_a_failing_verify_command_restores_the_key(site, tmp_path):
@@ -442,6 +484,8 @@ def test_mistyped_paths_and_ids_are_refused_before_anything_changes(site):
     site.provision(item)
     with pytest.raises(OptionError, match=r"no key file .*/ww.key \(did you mean"):
         site.replace(item, only=[f"{site.host.folder}/ww.key"])
+    with pytest.raises(OptionError, match=r"www.key: verify: unsupported option prot.*port"):
+        site.rotate({**item, "verify": {"prot": 443}})
     with pytest.raises(OptionError, match="Correct the ID"):
         site.rotate(item, key_ids=[read_id(item), "0" * 64])
     assert site.count_issued() == 1

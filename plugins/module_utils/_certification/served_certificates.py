@@ -45,6 +45,14 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
     return problem
 
 
+def is_listening(address: str | None, port: int) -> bool:
+    """Return whether any server accepts connections on a port."""
+    # Not at the top: importing ssl is slow.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import tls_probe
+
+    return tls_probe.is_listening(address, port)
+
+
 def _find_command_problem(command: Sequence[str], environment: Mapping[str, str], timeout: int) -> str | None:
     """Run a command until it succeeds or ``timeout`` seconds have passed. Return why it failed, or None."""
     # Not at the top: most keys verify a port.

@@ -69,6 +69,17 @@ def find_problem(address: str | None, port: int, server_name: str | None, leaf: 
     return (problems or unconnected)[0]
 
 
+def is_listening(address: str | None, port: int) -> bool:
+    """Return whether a port accepts connections. One loopback address suffices by default."""
+    for host in [address] if address else _LOOPBACK:
+        try:
+            _connect(host, port, _MIN_SECONDS).close()
+        except _ConnectionFailed:
+            continue
+        return True
+    return False
+
+
 class _ConnectionFailed(OSError):
     """No TCP connection was established."""
 

@@ -96,6 +96,8 @@ class InspectionRow(CurrentCertificate):
     archived: str | None
     #: The key file has no usage attribute, so another program generated it.
     foreign: bool
+    #: Whether its certificate or CSR exists. For a missing key, that shows that there was one.
+    has_public_files: bool
     #: A switch to the successor has started, and the services have not been notified.
     begun: bool
     old_key_id: str | None

@@ -92,6 +92,8 @@ class Confirmation(TypedDict):
     version: str
     #: Whether to run the key's option ``verify``.
     verify: bool
+    #: Whether all of the key's services were stopped beforehand, and none was notified.
+    is_stopped: bool
     #: Whether the notification has succeeded, so that the version is recorded unless ``verify`` fails.
     succeeded: bool
 

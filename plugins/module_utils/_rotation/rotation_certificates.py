@@ -237,6 +237,11 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     )
 
 
+def has_public_files(item: KeyItem) -> bool:
+    """Return whether a key's certificate or CSR exists."""
+    return any(path and os.path.exists(path) for path in (item["certificate"], item["request"]))
+
+
 def _read_current(item: KeyItem) -> CertificateFile | None:
     """Read the certificate file that a key's options (``item``) name; return None if it is not set or is missing."""
     if not item["certificate"]:

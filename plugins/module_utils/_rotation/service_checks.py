@@ -67,12 +67,22 @@ def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings
     if not verify or not confirmation["verify"] or key.version != confirmation["version"]:
         return row
 
+    # A stopped service cannot be observed. If its port answers, however, another process may still use the old key.
+    if confirmation["is_stopped"]:
+        if verify["port"] is None:
+            warnings.append(f"{item['key']}: its services are stopped, so verify.command was not run")
+            return row
+        if not served_certificates.is_listening(verify["address"], verify["port"]):
+            return row
+
     note = served_notes.read(state_dir, item["key"])
     is_first = note is None or not note.key_id
     if is_first:
         verify = {**verify, "timeout": min(verify["timeout"], _FIRST_TIMEOUT)}
     environment = {"KEYOPS_KEY": item["key"].partition("?")[0], "KEYOPS_CERTIFICATE": item["certificate"] or ""}
     problem = served_certificates.find_problem(verify, key.ders[0] if key.ders else None, environment)
+    if problem and confirmation["is_stopped"]:
+        problem += ", although the services in reload and restart are stopped; name the service that uses this port"
     if problem and is_first:
         warnings.append(
             f"{item['key']}: its first certificate is not served yet ({problem}). Configure the service to use it, or "
@@ -109,6 +119,8 @@ def _find_previous(key: ServedKey, state_dir: str) -> Previous:
     certificates = certificate_restore.find_previous(_to_certificate_item(item), state_dir) if key.certificate else ()
     previous = _describe(key.key_id, certificates)
     note = served_notes.read(state_dir, item["key"])
+    if note and note.version == key.version:
+        raise StateError("they are the ones that the services last worked with")
     if not certificates or (note and note.version not in ("", previous["version"])):
         raise StateError("this host does not have what the services used before")
     return previous

@@ -247,6 +247,7 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
         "modified": modified,
         **rotation_certificates.describe_current(key.item, key_id, state_dir),
         "foreign": _is_foreign(key, state_dir),
+        "has_public_files": rotation_certificates.has_public_files(key.item),
         "begun": key.pending_switch is not None,
         "old_key_id": key.pending_switch.old_key_id if key.pending_switch and key.switched else None,
         "next_key_id": next_key_id,

@@ -126,12 +126,17 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
 
 
 def _check_option_names(item: DeclaredKey) -> None:
-    """Raise OptionError if a key in the user's list, or its CSR settings (``request``), has an unknown option."""
+    """Raise OptionError if a key in the user's list, or its ``request`` or ``verify``, has an unknown option."""
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
     _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
     _refuse_unknown_options(item, set(request), set(_get_suboptions("csr")), "request: ")
+    verify = item.get("verify")
+    if isinstance(verify, Mapping):
+        _refuse_unknown_options(
+            item, set(verify), set(_get_suboptions("key_services")["verify"]["options"]), "verify: "
+        )
 
 
 def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
@@ -141,7 +146,7 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
         if unknown[0] in key_schema.OPTIONS:
             raise OptionError(
                 f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}; {unknown[0]} is an option of the "
-                "key itself, so move it out of request"
+                f"key itself, so move it out of {prefix.removesuffix(': ')}"
             )
         hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
         raise OptionError(f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}{hint}")

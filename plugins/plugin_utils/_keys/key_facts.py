@@ -89,6 +89,7 @@ class HostFacts:
         file_time: The modification time of the key file. It counts only for a key without records.
         is_switched: The key has replaced its predecessor, and the services have not been observed with it yet.
         is_delivered: The key is missing because it was delivered to its owner and then removed.
+        has_public_files: Its certificate or CSR exists, so a missing key was provisioned.
         obstacle: Why the host would refuse to switch this key, with the remedy.
     """
 
@@ -100,6 +101,7 @@ class HostFacts:
     successor: Successor | None = None
     is_switched: bool = False
     is_delivered: bool = False
+    has_public_files: bool = False
     obstacle: str | None = None
 
 

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     KeyExists,
+    KeyNotFound,
     KeyopsError,
     OptionError,
     RotationRefused,
@@ -133,7 +134,15 @@ def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> da
 
 def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
-    if host.successor is None or host.is_delivered:
+    if host.is_delivered:
+        return KeyPlan("missing")
+    if host.successor is None and host.has_public_files:
+        message = (
+            f"{options.key} is missing, but its certificate or CSR exists. Restore the key, generate a new one with "
+            "the playbook provision, or remove the item from keyops_keys"
+        )
+        return KeyPlan("missing", problem=KeyNotFound(message))
+    if host.successor is None:
         return KeyPlan("missing")
     problem = KeyExists(
         f"{options.key}: a successor exists, but there is no key to replace; restore the key, or generate one with "

@@ -201,6 +201,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         successor=successor,
         is_switched=row["state"] == "switched",
         is_delivered=key.is_delivered,
+        has_public_files=row["has_public_files"],
         obstacle=row["obstacle"],
     )
 

@@ -65,7 +65,7 @@ class KeyProgress:
 
     Attributes:
         outcome: ``rotated``, ``renewed``, ``waiting``, ``delivered`` or ``overtaken``; empty for none of these.
-        key_id: The ID of the key that this run has activated.
+        key_id: The ID of the key that this run has activated, and not replaced with the old one again.
         is_stopped: No further step is taken for the key.
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
@@ -168,6 +168,8 @@ def _apply_notification(
         if key in notification["errors"]:
             progress.fail(key, notification["errors"][key])
             progress.of(key).outcome = ""
+            if key in notification["restored"]:
+                progress.of(key).key_id = None
         elif key in notification["confirmed"]:
             progress.of(key).is_confirmed = True
 

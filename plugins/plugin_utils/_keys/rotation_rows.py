@@ -32,6 +32,7 @@ _INSPECTION_FIELDS = {
     "begun": bool,
     "needs_archive": bool,
     "foreign": bool,
+    "has_public_files": bool,
     "old": list,
 }
 _INSPECTION_NULLABLE = (

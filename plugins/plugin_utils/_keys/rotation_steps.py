@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
@@ -122,6 +123,9 @@ def discard(state: RotationState, modules: Modules) -> None:
     for location in state.list_open(keys):
         row = state.planned[location].row
         removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
+    # The rotation continues with another successor, even if its reason no longer applies.
+    key_ids = {str(key.row["key_id"]) for key in planned}
+    state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
     state.begin_step(keys)
     _remove(state, modules, removals)
     state.end_step(keys)

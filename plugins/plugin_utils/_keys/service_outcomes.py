@@ -64,12 +64,14 @@ class Verdict:
         failures: What has failed; empty after a success.
         blames_key: A service may have rejected the key.
         is_down: A service is not running.
+        is_stopped: All of the key's services were stopped beforehand.
         verifies: Whether ``verify`` applies.
     """
 
     failures: tuple[str, ...]
     blames_key: bool
     is_down: bool
+    is_stopped: bool
     verifies: bool
 
 
@@ -140,9 +142,13 @@ def evaluate(
     if task_failure:
         messages.append(task_failure)
 
-    is_stopped_on_purpose = bool(services) and not expected
-    verifies = not (unknown or failed or down or is_stopped_on_purpose)
-    return Verdict(tuple(messages), blames_key=bool(failed or down), is_down=bool(down), verifies=verifies)
+    return Verdict(
+        tuple(messages),
+        blames_key=bool(failed or down),
+        is_down=bool(down),
+        is_stopped=bool(services) and not expected,
+        verifies=not (unknown or failed or down),
+    )
 
 
 def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:

@@ -108,7 +108,10 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
         verdict = service_outcomes.evaluate(row, notification, failures, after, observed["failure"])
         verdicts[row["key"]] = verdict
         confirmations[row["key"]] = protocol.Confirmation(
-            version=row["version"] or "", verify=verdict.verifies, succeeded=not verdict.failures
+            version=row["version"] or "",
+            verify=verdict.verifies,
+            is_stopped=verdict.is_stopped,
+            succeeded=not verdict.failures,
         )
     reply = task.call(protocol.CONFIRM, confirmations, keys=_select_items(task, verdicts), observed=None)
     with explain_malformed_reply("its services"):
@@ -152,13 +155,13 @@ def _record_outcome(
 
     add_error(notification, key, "; ".join(failures))
     if not (verdict.blames_key or outcome["problem"]):
-        add_error(notification, key, f"The new key and certificate stay in place. {_RETRY}")
+        add_error(notification, key, f"The present key and certificate stay in place. {_RETRY}")
         return None
     previous = outcome["previous"]
     obstacle = service_outcomes.find_restore_obstacle(previous, task.vault) if previous else outcome["obstacle"]
     if obstacle:
         notification["down"] |= bool(outcome["problem"])
-        add_error(notification, key, f"The new key and certificate stay in place, because {obstacle}. {_RETRY}")
+        add_error(notification, key, f"The present key and certificate stay in place, because {obstacle}. {_RETRY}")
         return None
     return previous
 

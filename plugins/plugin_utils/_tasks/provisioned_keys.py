@@ -149,6 +149,8 @@ def _provision_around(
 
     host = start_pass(task, first_certificates.stage_items(list_items_by_module(task.params), to_stage))
     host.exclude_keys(errors)
+    for staged_path in to_stage.values():  # its certificate is new, and its path is not the final one
+        host.next_request["certificates"].pop(staged_path, None)
     host.next_request["directories"] = sorted({os.path.dirname(os.path.dirname(path)) for path in to_stage.values()})
     outcome = run_steps(task, host, _MISTAKES)
     if errors:

@@ -183,12 +183,21 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     for key in lost:
         state.warnings += state.planned[key].warnings
         progress.fail(key, KeyLost(progress.lost))
+    _warn_of_new_keys(state)
 
     if task.policy is None:
         return
     for item in required_archives.list_required(task.params["keys"], task.policy, task.params["recovery_groups"]):
         if item["key"] in keys:
             progress.fail(item["key"], _explain_required_archive(item["key"]))
+
+
+def _warn_of_new_keys(state: RotationState) -> None:
+    """Warn of the missing keys that are neither lost nor delivered, and have left no other files."""
+    for key in state.list_open(state.planned):
+        planned = state.planned[key]
+        if planned.plan.state == "missing" and not (planned.plan.problem or planned.inspected.is_delivered):
+            state.warnings.append(f"{state.host}: {key} does not exist yet. Generate it with the playbook provision")
 
 
 def _explain_required_archive(key: str) -> KeyopsError:
