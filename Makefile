@@ -82,13 +82,19 @@ soak: export KEYOPS_SEED := $(or $(KEYOPS_SEED),$(shell echo $$RANDOM$$RANDOM))
 soak: ## Repeat kills, faults and fuzzing many times with a new seed, without the preloader (root; KEYOPS_SOAK=100: ten times more)
 	@echo "To repeat this run: KEYOPS_SEED=$$KEYOPS_SEED make soak"
 	@$(MAKE) machine
+	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
-	@$(at_once) -o vault-servers warm= -j 2 repetitions hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
+	@$(at_once) -o vault-servers warm= -j 2 repetitions systemd hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
 
 .PHONY: repetitions
 repetitions: setup
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) tests/tools/stage repetitions \
 		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lr '^import soak' tests/integration tests/unit | sort)
+
+.PHONY: systemd
+systemd: ## Let a timer renew nginx's certificate under real systemd, in an emulated machine (root)
+	$(step) "systemd: a timer, nginx and a failed restart in an emulated machine"
+	@$(run) $(needs) $@ root debootstrap qemu-system-x86 e2fsprogs -- tests/tools/stage systemd tests/systemd/run
 
 .PHONY: coverage
 coverage: newest-environment ## Report the branch coverage of plugins/ by the unit tests; the pages are in .build/coverage/

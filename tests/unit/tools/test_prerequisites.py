@@ -122,7 +122,8 @@ def test_the_summary_counts_each_test_once():
 
 def test_root_installs_every_package():
     script = Path(TOOLS, "system-packages").read_text()
-    listed = re.sub("#.*", "", script).split("packages=(")[1].split(")")[0].split()
+    arrays = re.findall(r"packages\+?=\(([^)]*)\)", re.sub("#.*", "", script))
+    listed = " ".join(arrays).split()
     assert {*prerequisites.PACKAGES, *prerequisites.MODULE_PACKAGES} <= set(listed)
 
 
