@@ -16,6 +16,7 @@ from __future__ import annotations
 import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import new_receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
     ExaminedKey,
     examine_keys,
@@ -23,16 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examin
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
-    OptionError,
     SigningAttributeRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -51,20 +50,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
 
         return refused_signing_keys.run(task)
-    return store_receipts(task)
-
-
-def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
-    """Save on the host the controller's confirmations (receipts) that keys are archived; key_import also does this.
-
-    Raise OptionError unless the requested step is ``receipt``.
-    """
-    if task.step != protocol.RECEIPT.name:
-        raise OptionError("step: this module is called by its action plugin only")
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    request = task.read_relay(protocol.RECEIPT)
-    _receipts.write_receipts(state_dir, [Receipt(**receipt) for receipt in request["receipts"]])
-    return FlowResult(True, [])
+    return new_receipts.store_receipts(task)
 
 
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:

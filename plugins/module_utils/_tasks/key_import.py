@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import
     import_plan,
     imported_keys,
     key_sealing,
+    new_receipts,
     refused_signing_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource
@@ -53,7 +54,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     receipts.
     """
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
-        return key_archive.store_receipts(task)
+        return new_receipts.store_receipts(task)
 
     source = import_files.read_source(task.params["path"], task.params["list"])
     if task.step == protocol.PLAN.name:

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RECEIPT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     BATCH,
     BatchReply,
@@ -47,7 +48,7 @@ def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
     params: Mapping[str, Any] = task.params
     for step in request["steps"]:
         options = {"keys": params[KEYS_OPTION_BY_MODULE[step["module"]]]}
-        reply = run_step(task, step, options, load_flow(step["module"]))
+        reply = run_step(task, step, options, load_flow(step))
         batch_reply["replies"].append(reply)
         if reply.get("failed"):
             break
@@ -93,13 +94,18 @@ def run_step(task: HostTask[Any], step: ModuleStep, options: Mapping[str, object
     return reply
 
 
-def load_flow(module: str) -> Flow:
-    """Import and return the named module's ``run`` function."""
+def load_flow(step: ModuleStep) -> Flow:
+    """Import and return the function that runs a module's step."""
+    module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.
     if module == "private_key":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 
         return private_key.run
+    if module == "key_archive" and step["step"] == RECEIPT.name:
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import new_receipts
+
+        return new_receipts.store_receipts
     if module == "key_archive":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
 

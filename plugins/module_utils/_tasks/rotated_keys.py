@@ -60,11 +60,12 @@ def _compute_fingerprints(watched: Sequence[protocol.WatchedKey], state_dir: str
 
 
 def _run_step(task: _Task, step: protocol.KeyStep) -> ModuleReply:
-    return provisioned_keys.run_step(task, step, step["options"], _load_flow(step["module"]))
+    return provisioned_keys.run_step(task, step, step["options"], _load_flow(step))
 
 
-def _load_flow(module: str) -> provisioned_keys.Flow:
-    """Import and return the named module's ``run`` function."""
+def _load_flow(step: protocol.KeyStep) -> provisioned_keys.Flow:
+    """Import and return the function that runs a module's step."""
+    module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.
     if module == "key_rotation":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_rotation
@@ -76,7 +77,7 @@ def _load_flow(module: str) -> provisioned_keys.Flow:
         return key_export_info.run
     if module == "rotated_keys":
         return _read_certificates
-    return provisioned_keys.load_flow(module)
+    return provisioned_keys.load_flow(step)
 
 
 def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:

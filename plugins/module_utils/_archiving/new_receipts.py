@@ -1,0 +1,26 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The step ``receipt`` of key_archive. It needs none of the code that examines keys, which is slow to load."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+
+
+def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
+    """Save on the host the controller's confirmations (receipts) that keys are archived; key_import also does this.
+
+    Raise OptionError unless the requested step is ``receipt``.
+    """
+    if task.step != protocol.RECEIPT.name:
+        raise OptionError("step: this module is called by its action plugin only")
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    request = task.read_relay(protocol.RECEIPT)
+    _receipts.write_receipts(state_dir, [Receipt(**receipt) for receipt in request["receipts"]])
+    return FlowResult(True, [])
