@@ -9,6 +9,7 @@ minor_changes:
   - rotate - a missing certificate is obtained, and a provisioned key that is due but not in ``keyops_keys`` causes a warning.
   - provision - warns of certificates that are due for renewal.
   - rotate - a certificate with a lifetime under ten days is due after half of it. The expiry of its chain counts too.
+  - modules start faster on hosts, which now compile each of Ansible's own files only once per call.
 bugfixes:
   - >-
     provision, rotate - a problem with one key no longer stops the host's other keys. Unusable issuers, directories and task files are found before a
