@@ -13,6 +13,8 @@ run := tests/tools/with-env
 newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt; } | sort -V | tail -1)
 # Modules and ansible-playbook start at once. The story, and the leak hunt, which watches and kills them, start them as users do.
 warm := python tests/tools/preload.py
+# A test that has not ended after 20 minutes fails with a traceback of where it waits.
+no_hang := -o faulthandler_timeout=1200 -o faulthandler_exit_on_timeout=true
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
 with_leak_hunt := static docs ansible-lint unit-host
@@ -159,7 +161,7 @@ on_newest := tests/integration/test_encrypted_variables.py tests/integration/tes
 .PHONY: unit
 unit: newest-environment ## Run the unit tests on the newest platform
 	$(step) "unit tests: newest ansible-core, Python and libraries"
-	@$(newest) tests/tools/stage unit $(warm) pytest -n 2 tests/unit $(on_newest)
+	@$(newest) tests/tools/stage unit $(warm) pytest $(no_hang) -n 2 tests/unit $(on_newest)
 
 .PHONY: unit-host
 unit-host: collection ## Run the unit tests of the code for hosts on the oldest platform
@@ -259,7 +261,7 @@ molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host,
 .PHONY: integration
 integration: setup agent ## Run the other integration tests
 	$(step) "integration tests: four files at a time, since they wait as well as work"
-	@$(run) tests/tools/stage integration $(warm) pytest -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
+	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
 
 .PHONY: newest
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)

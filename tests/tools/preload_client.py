@@ -39,7 +39,12 @@ def is_served() -> bool:
 
 _path = os.environ.get("KEYOPS_PRELOAD", "")
 # Another user cannot write to the server. What asks at a terminal needs it as its own.
-if is_served() and os.access(_path, os.W_OK) and not os.isatty(0):
-    _answer = ask(_path)
-    if _answer:
-        os._exit(_answer[0])
+if os.access(_path, os.W_OK):
+    if is_served() and not os.isatty(0):
+        _answer = ask(_path)
+        if _answer:
+            os._exit(_answer[0])
+
+    import derived_keys
+
+    derived_keys.share_in(os.path.dirname(_path))

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import hashlib
 import importlib
 import marshal
 import os
@@ -20,12 +21,15 @@ import signal
 import socket
 import sys
 import tempfile
+import threading
 import traceback
 import types
 from contextlib import suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
+
+import derived_keys
 
 #: The packages of modules: ``ansible.legacy`` has those beside a playbook.
 _MODULES = re.compile(r"(ansible|\.plugins)\.(modules|legacy)\b")
@@ -35,14 +39,34 @@ def run(requests: socket.socket, notes: Path, plays: bool) -> NoReturn:
     """Be the warm process for ansible-playbook, or for modules; ``notes`` is the folder of ``preload.py``."""
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     try:
+        derived_keys.share_in(str(notes))
         if plays:
             importlib.import_module("ansible.cli.playbook")
+            share_bytecode_in(notes)
         else:
             look_like_a_host(notes)
         WarmProcess(requests, notes, plays).serve()
     except BaseException:  # noqa: BLE001 - it is shown; the clients go on by themselves
         traceback.print_exc()
     os._exit(0)
+
+
+def share_bytecode_in(directory: Path) -> None:
+    """Make Ansible's loader of collections, which has no cache, compile each source only once for all plays."""
+    from ansible.utils.collection_loader import _collection_finder
+
+    def compile_once(source: bytes | str, filename: str, **options: Any) -> types.CodeType:
+        content = source if isinstance(source, bytes) else source.encode()
+        path = directory / f"compiled-{hashlib.sha256(os.fsencode(filename) + content).hexdigest()}"
+        if path.exists():
+            return marshal.loads(path.read_bytes())
+        code = compile(source, filename, **options)
+        draft = directory / f"compiling-{os.getpid()}-{threading.get_ident()}"
+        draft.write_bytes(marshal.dumps(code))
+        draft.replace(path)
+        return code
+
+    _collection_finder.compile = compile_once
 
 
 def look_like_a_host(packages: Path) -> None:

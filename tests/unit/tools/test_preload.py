@@ -58,3 +58,18 @@ def test_a_killed_module_ends(tmp_path: Path) -> None:
     while Path(f"/proc/{printed.rstrip('.')}").exists():
         assert time.monotonic() < deadline
         time.sleep(0.02)
+
+
+def test_a_slow_key_derivation_is_computed_once_for_all_processes(tmp_path: Path) -> None:
+    module = """
+import hashlib, os, sys
+for password, salt in ((b"a", b"b"), (b"a", b"c"), (b"", b"ab")):
+    print(hashlib.pbkdf2_hmac("sha256", password, salt, 50_000).hex())
+directory = os.path.dirname(os.environ.get("KEYOPS_PRELOAD", "./"))
+print(sum(name.startswith("derived-") for name in os.listdir(directory)), file=sys.stderr)
+"""
+    shell = "{python} <module; {python} module"
+    computed, _counts = run(module, tmp_path, shell=shell)
+    shared, counts = run(module, tmp_path, sys.executable, SERVER, shell=shell)
+    assert shared == computed
+    assert counts.split() == ["3", "3"]
