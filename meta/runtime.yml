@@ -35,6 +35,7 @@ action_groups:
     - acme_order
     - acme_certificates
     - acme_revocation
+    - issuer_revocation
     - signed_certificates
     - revoked_certificates
     - rotated_keys

@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.cur
     read_host_csr,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
 
 _NO_CERTIFICATE = CertificateSummary(
@@ -200,7 +201,7 @@ def find_target_error(plan: CertificatePlan, check_mode: bool) -> ErrorRow | Non
     """
     if not plan.needs_certificate or (plan.has_reply and not check_mode):
         return None
-    if plan.needs_issuer and "tasks" in plan.issuer:
+    if plan.needs_issuer and registry.load(plan.issuer).replies_in_files:
         return plan.inspection["target_error"] or plan.inspection["issued_error"]
     return plan.inspection["target_error"]
 

@@ -10,7 +10,11 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
+    AuthorityIssuer,
+)
 
 #: The fact in which the role certify keeps each host's renewals.
 _FACT = "__keyops_crl_renewals"
@@ -36,11 +40,11 @@ def list_renewals(keys: Iterable[DeclaredKey], default: object) -> list[Renewal]
     renewals: dict[str, Renewal] = {}
     for index, key in enumerate(keys):
         issuer = issuers.get_issuer(key, default)
-        if issuer is None or not issuer_checks.needs_crl_task(issuer):
+        if issuer is None or not registry.load(issuer).needs_crl_task():
             continue
         settings = issuer["authority"]
         crl_settings = {name: settings[name] for name in _CRL_SETTINGS if name in settings}
-        ca = issuers.compute_batch_id({"authority": crl_settings}, "")
+        ca = AuthorityIssuer(crl_settings).compute_batch_id("")
         days = settings.get("days") or _options.SIGNING_CA["days"]["default"]
         if ca not in renewals or _count_days(days) > _count_days(renewals[ca]["days"]):
             renewals[ca] = Renewal(ca=ca, key_index=index, days=days, leader=None)

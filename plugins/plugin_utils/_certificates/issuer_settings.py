@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
@@ -40,3 +40,15 @@ def read_ca_options(
 def describe_ca(params: Options) -> str:
     """Return the name of a CA for a message, without a PIN or pasted key material."""
     return f"the CA with the key {_masking.quote_value(params['key'])}"
+
+
+def require_dictionary(settings: object) -> Mapping[str, Any]:
+    """Return an issuer's unvalidated settings, or raise OptionError if they are not a dictionary."""
+    if not isinstance(settings, Mapping):
+        raise OptionError("issuer: the settings of its kind must be a dictionary")
+    return settings
+
+
+def select(settings: object, names: Collection[str]) -> dict[str, Any]:
+    """Return those of an issuer's unvalidated settings that have one of these names."""
+    return {name: value for name, value in require_dictionary(settings).items() if name in names}

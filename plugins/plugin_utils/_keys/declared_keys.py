@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import declared_keystores
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 Warn = Callable[[str], None]
@@ -250,7 +251,7 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
     elif module == "key_rotation":
         options.update(_derive_rotation_options(item))
         if issuer is not None:
-            options.update(issuers.describe_for_rotation(issuer))
+            options.update(registry.load(issuer).describe_for_rotation())
     return options
 
 

@@ -25,7 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     NewKeyCheck,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
 
 
@@ -42,7 +46,7 @@ def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[Key
             continue
         issuers.validate_issuer(item["issuer"], str(item["key"]))
         # An ACME account key that the same pass generates cannot be checked before it.
-        if item["issuer"].get("acme", {}).get("account_key") not in generated:
+        if generated.isdisjoint(registry.load(item["issuer"]).list_own_keys()):
             candidates.append(item)
     return candidates
 
@@ -63,7 +67,7 @@ def find_issuer_errors(
         error = known[0] if known else None
         if not known:
             try:
-                issuer_checks.check_issuer(issuer, item["usage"], policy, playbook_dir, decrypt=decrypt)
+                registry.load(issuer).check(CheckContext(item["usage"], policy, playbook_dir, decrypt))
             except KeyopsError as refusal:
                 error = build_error_row(refusal)
             checked.append((issuer, item["usage"], error))

@@ -13,10 +13,11 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Issuer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
 
-Issuer = Mapping[str, Any]
+IssuerOption = Mapping[str, Any]
 
 
 @dataclass
@@ -37,39 +38,38 @@ class Upkeep:
     needs_task: bool = False
 
 
-def inspect(issuers_by_key: Mapping[str, Issuer], playbook_dir: str, now: datetime.datetime) -> Upkeep:
+def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: datetime.datetime) -> Upkeep:
     """Find when each issuer's own chain expires."""
     upkeep = Upkeep()
     for issuer, keys in _group_keys(issuers_by_key):
-        status = issuer_checks.inspect_issuer(issuer, playbook_dir, now)
+        status = issuer.inspect(playbook_dir, now)
         upkeep.warnings += status.warnings
         upkeep.not_after.update(dict.fromkeys(keys, status.not_after))
     return upkeep
 
 
-def renew_crls(upkeep: Upkeep, issuers_by_key: Mapping[str, Issuer], playbook_dir: str, check_mode: bool) -> None:
+def renew_crls(upkeep: Upkeep, issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, check_mode: bool) -> None:
     """Renew the CRLs that are due, and add the outcome to ``upkeep``."""
     for issuer, _keys in _group_keys(issuers_by_key):
-        if issuer_checks.needs_crl_task(issuer):
+        if issuer.needs_crl_task():
             upkeep.needs_task = True
             continue
         try:
-            path = issuer_checks.renew_crl(issuer, playbook_dir, check_mode)
+            path = issuer.renew_crl(playbook_dir, check_mode)
         except KeyopsError as error:
-            _kind, settings = issuers.split_issuer(issuer)
-            upkeep.errors[str(settings["certificate"])] = build_error_row(error)
+            upkeep.errors[str(issuer.settings["certificate"])] = build_error_row(error)
             continue
         if path:
             upkeep.renewed_crls.append(path)
 
 
-def _group_keys(issuers_by_key: Mapping[str, Issuer]) -> list[tuple[Issuer, list[str]]]:
+def _group_keys(issuers_by_key: Mapping[str, IssuerOption]) -> list[tuple[Issuer, list[str]]]:
     """Return each distinct issuer with its keys."""
-    groups: list[tuple[Issuer, list[str]]] = []
+    groups: list[tuple[IssuerOption, list[str]]] = []
     for key, issuer in issuers_by_key.items():
         keys = next((keys for other, keys in groups if other == issuer), None)
         if keys is None:
             groups.append((issuer, [key]))
         else:
             keys.append(key)
-    return groups
+    return [(registry.load(option), keys) for option, keys in groups]

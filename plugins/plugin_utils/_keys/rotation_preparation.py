@@ -15,7 +15,7 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import first_certificates, rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
@@ -98,11 +98,11 @@ def _check_before_spending(state: RotationState, modules: Modules, lists: Mappin
     _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)
     notify_tasks = state.params["notify_tasks"]
     if notify_tasks:
-        _require(state, lists, partial(issuer_checks.check_task_file, notify_tasks, "keyops_rotation_notify"))
+        _require(state, lists, partial(task_files.check_task_file, notify_tasks, "keyops_rotation_notify"))
     certify_tasks = state.params["certify_tasks"]
     if certify_tasks:
         keys = [key for key in lists if state.needs_own_tasks(key)]
-        _require(state, keys, partial(issuer_checks.check_task_file, certify_tasks, "keyops_rotation_certify"))
+        _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
 
 
 def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:

@@ -47,11 +47,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
-    issuer_checks,
     issuers,
     issuing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    IssuerContext,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 #: The members that are an ErrorRow or None.
@@ -104,9 +108,9 @@ def run(
     warnings = inspection.warnings
     for plan in plans:
         if plan.needs_issuer:
-            warnings += issuer_checks.warn_of_unknown_host(plan.issuer, task.hosts)
+            warnings += registry.load(plan.issuer).warn_of_unknown_host(task.hosts)
     if not task.check_mode:
-        context = issuing.IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
+        context = IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
         plans = _call_issuers(plans, context)  # 4
 
     plans = [certificate_plans.validate_new_certificate(plan, task.policy) for plan in plans]  # 5
@@ -221,7 +225,7 @@ def _exclude_banned_keys(
 
 def _waits_for_issued_file(plan: CertificatePlan) -> bool:
     """Return whether the user's own tasks must obtain this key's certificate, and write it to a file."""
-    return plan.needs_issuer and "tasks" in plan.issuer
+    return plan.needs_issuer and registry.load(plan.issuer).replies_in_files
 
 
 def _exclude_shared_issued_paths(plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
@@ -260,18 +264,18 @@ def _find_issuer_failure(
 ) -> issuing.IssuerReply | None:
     """Return a failed reply if it is known in advance that a CA cannot certify keys of this usage."""
     try:
-        issuer_checks.check_issuer(issuer, usage, task.policy, task.playbook_dir)
+        registry.load(issuer).check(CheckContext(usage, task.policy, task.playbook_dir))
     except KeyopsError as error:
         return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
     return None
 
 
-def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerContext) -> list[CertificatePlan]:
+def _call_issuers(plans: Sequence[CertificatePlan], context: IssuerContext) -> list[CertificatePlan]:
     """Submit the CSRs of the keys that need a certificate, in one batch per CA; return ``plans`` with the CAs' replies.
 
     ``plans`` has one entry per key. CAs that only separate Ansible tasks can reach are skipped.
     """
-    remaining = [plan for plan in plans if plan.needs_issuer and not issuers.needs_separate_tasks(plan.issuer)]
+    remaining = [plan for plan in plans if plan.needs_issuer and not registry.load(plan.issuer).needs_tasks()]
     replies_by_path: dict[str, issuing.IssuerReply] = {}
     while remaining:
         issuer = remaining[0].issuer
@@ -396,7 +400,7 @@ def _build_result(
         row = certificate_plans.build_row(plan, task.check_mode, certificate_failures.describe_failure(plan))
         rows.append(row)
         if plan.needs_issuer and not task.check_mode:
-            batch = issuers.compute_batch_id(plan.issuer, batch_scope)
+            batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
             waiting.append({**row, "batch": batch, "issued_path": issued_files.build_path(plan.item)})
         if row["changed"]:
             diff.append(certificate_plans.build_diff(plan))

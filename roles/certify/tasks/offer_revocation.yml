@@ -3,16 +3,20 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Each revoke_KIND.yml takes __keyops_revocation and registers __keyops_revocation_result.
-- name: Clear the result of the previous issuer
-  ansible.builtin.set_fact:
-    __keyops_revocation_result: "{{ {'unsupported': true} if 'tasks' in __keyops_revocation.issuer else {} }}"
-
 - name: Revoke at one issuer
-  when: "'tasks' not in __keyops_revocation.issuer"
   ignore_unreachable: true  # the host of a CA; its certificates count as failed
   block:
     - name: Ask the issuer to revoke
-      ansible.builtin.include_tasks: revoke_{{ __keyops_revocation.issuer | first }}.yml
+      keyops.lifecycle.issuer_revocation:
+        issuer: "{{ __keyops_revocation.issuer }}"
+        certificates: "{{ __keyops_revocation.certificates }}"
+        reason: "{{ __keyops_revocation.reason | default('cessationOfOperation') }}"
+      register: __keyops_revocation_result
+      failed_when: __keyops_revocation_result is failed and __keyops_revocation_result.waiting is undefined
+
+    - name: Run the tasks that the issuer requires
+      ansible.builtin.include_tasks: revoke_{{ __keyops_revocation_result.waiting }}.yml
+      when: __keyops_revocation_result.waiting is defined
   rescue:
     - name: Record the failure, and continue with the other issuers
       ansible.builtin.set_fact:

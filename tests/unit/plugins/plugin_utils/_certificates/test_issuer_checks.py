@@ -30,15 +30,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuer_checks, issuing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_checks import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    IssuerContext,
     IssuerStatus,
-    check_issuer,
-    check_task_file,
-    inspect_issuer,
-    needs_crl_task,
-    renew_crl,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.task_files import check_task_file
 
 CRL_URL = "http://pki.example.com/ca.crl"
 POLICY = {"all_usages": {"certificate_max_validity": "90d"}}
@@ -57,9 +56,21 @@ def check(issuer: dict, policy: object = None, decrypt: bool = True) -> None:
     check_issuer(issuer, "authentication", policy, "/", decrypt=decrypt)
 
 
+def check_issuer(issuer: dict, usage: str | None, policy: object, playbook_dir: str, decrypt: bool = True) -> None:
+    registry.load(issuer).check(CheckContext(usage, policy, playbook_dir, decrypt))
+
+
+def inspect_issuer(issuer: dict, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
+    return registry.load(issuer).inspect(playbook_dir, now)
+
+
+def renew_crl(issuer: dict, playbook_dir: str, check_mode: bool) -> str | None:
+    return registry.load(issuer).renew_crl(playbook_dir, check_mode)
+
+
 def order(ca: CaFiles, issuer: dict) -> issuing.IssuerReply:
     csr = authorities.create_csr(ca.folder.parent, "web", "keyUsage=critical,digitalSignature")
-    context = issuing.IssuerContext(None, "/", pytest.fail)
+    context = IssuerContext(None, "/", pytest.fail)
     return issuing.submit(issuer, [OrderItem(request=csr, replaces=None)], context)[0]
 
 
@@ -141,7 +152,7 @@ def test_a_ca_on_a_host_that_the_inventory_lacks_causes_a_warning() -> None:
     for host, warning_count in (("ca1", 0), ("localhost", 0), ("ca2", 1)):
         issuer = {"authority": {**settings, "host": host}}
         check(issuer)
-        assert len(issuer_checks.warn_of_unknown_host(issuer, ["ca1"])) == warning_count
+        assert len(registry.load(issuer).warn_of_unknown_host(["ca1"])) == warning_count
 
 
 def test_the_policy_limits_days(ca: CaFiles, tmp_path: Path) -> None:
@@ -273,7 +284,7 @@ def test_one_of_many_workers_signs(ca: CaFiles, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_which_cas_need_a_task(ca: CaFiles) -> None:
-    assert needs_crl_task(build_issuer(ca, host="ca1"))
-    assert needs_crl_task(build_issuer(ca, key="pkcs11:object=ca"))
-    assert not needs_crl_task(build_issuer(ca))
-    assert not needs_crl_task({"tasks": "/tasks.yml"})
+    assert registry.load(build_issuer(ca, host="ca1")).needs_crl_task()
+    assert registry.load(build_issuer(ca, key="pkcs11:object=ca")).needs_crl_task()
+    assert not registry.load(build_issuer(ca)).needs_crl_task()
+    assert not registry.load({"tasks": "/tasks.yml"}).needs_crl_task()

@@ -413,7 +413,7 @@ def _orders(monkeypatch: pytest.MonkeyPatch) -> list:
     submitted = []
     submit = issuing.submit
 
-    def record(issuer: dict, items: list, context: issuing.IssuerContext) -> list:
+    def record(issuer: dict, items: list, context: object) -> list:
         submitted.extend(items)
         return submit(issuer, items, context)
 

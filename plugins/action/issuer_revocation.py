@@ -1,0 +1,19 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of issuer_revocation."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.issuer_revocation import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.issuer_revocation import run
+
+
+class ActionModule(LifecycleAction):
+    """Revoke certificates at an issuer of any kind."""
+
+    _requires_connection = False
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)

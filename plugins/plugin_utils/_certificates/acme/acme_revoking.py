@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revoke certificates at an ACME server with the account key (RFC 8555 section 7.6). No account is created.
+
+ACME has no revocation by serial number: the server receives the whole certificate, and revokes it only if it has issued
+it and this account is authorized. A certificate is not even sent if it has no DNS name or IP address, or if the server
+offers renewal information and has none for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
+    Account,
+    encode_base64url,
+    open_account,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    record_missing_library(error)
+
+#: RFC 5280 section 5.3.1.
+_REASON_CODES = {"keyCompromise": 1, "cessationOfOperation": 5}
+
+
+def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, check_mode: bool) -> TaskResult:
+    """Revoke the certificates that the ACME server has issued, and return the outcome for each certificate."""
+    with open_account(settings) as account:
+
+        def revoke_one(certificate: x509.Certificate) -> Outcome:
+            """Revoke one certificate if the ACME server may have issued it, or predict the outcome in check mode."""
+            account.server.restart_timeout()
+            if not _may_be_issued_by_server(account, certificate):
+                return Outcome("unknown")
+            if not account.find():
+                return Outcome("unknown", problem=f"{account.server.url} has no account for acme.account_key")
+            if check_mode:
+                return Outcome("revoked", changed=True)
+            return _revoke(account, certificate, reason)
+
+        return revocation_outcomes.revoke_each(certificates, revoke_one)
+
+
+def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) -> bool:
+    """Return whether the ACME server may have issued the certificate, by its names and any renewal information."""
+    try:
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        return False
+    if not any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in names):
+        return False
+
+    if "renewalInfo" not in account.server.directory:
+        return True
+    return renewal_information.fetch(account.server, certificate) is not None
+
+
+def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
+    """Send an ACME revocation request for one certificate. Raise IssuerRefused for an unexpected error."""
+    payload = {"certificate": encode_base64url(certificate.public_bytes(Encoding.DER)), "reason": _REASON_CODES[reason]}
+    response = account.post(account.server.directory.get("revokeCert"), payload)
+    if response.ok or response.error_type == "alreadyRevoked":
+        return Outcome("revoked", changed=response.ok)
+
+    problem = f"{account.server.url} does not revoke serial number {certificate.serial_number:x} ({response.problem})"
+    # Servers differ in which of the two they use for another CA's or another account's certificate.
+    if response.error_type in ("malformed", "unauthorized"):
+        return Outcome("unknown", problem=problem)
+    raise IssuerRefused(f"{problem}; run again, or ask the CA to revoke it")

@@ -1,0 +1,86 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check the user's own CA before a key is generated or a certificate ordered. Nothing here writes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
+    CertificateAuthority,
+    compute_validity,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
+    KeyNotFound,
+    KeyopsError,
+    WrongPassphrase,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
+
+
+def check_ca(params: Options, is_on_controller: bool, decrypt: bool) -> CertificateAuthority | None:
+    """Raise a KeyopsError if a CA cannot sign. Return the CA if its certificate is on the controller."""
+    try:
+        ca_settings.check_values(params)
+        if not is_on_controller:
+            return None
+        ca = ca_settings.load_ca(params)
+        ca_settings.check_records(Records(params["records"], params["certificate"], ca.key_id), params)
+        if not reference.is_token(params["key"]):
+            _check_ca_key(params, ca, decrypt)
+        ca.check_validity()
+    except KeyopsError as error:
+        raise explain_error(error, params, "cannot sign") from error
+    return ca
+
+
+def _check_ca_key(params: Options, ca: CertificateAuthority, decrypt: bool) -> None:
+    """Raise a KeyopsError unless the CA's key file can be decrypted and matches its certificate."""
+    if params["key_pin"] is None:
+        if not decrypt and issuer_keys.is_encrypted(params["key"], params["key_passphrase"]):
+            return
+        facts = issuer_keys.read_facts(params["key"], params["key_passphrase"])
+        if facts is not None and facts.key_id == ca.key_id:
+            return
+
+    # Not at the top: only a key that looks wrong needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+
+    with personal_keys.open_keys(params, ["key"]) as (key,):
+        ca.check_key(key)
+
+
+def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsError:
+    """Return an error of the same class that names the CA, with a remedy if the message has none."""
+    message = f"{issuer_settings.describe_ca(params)} {failure}: {error}"
+    if isinstance(error, (KeyNotFound, FileMissing)):
+        message += ". Restore the file on the controller, or correct its path in issuer.authority"
+    elif isinstance(error, WrongPassphrase):
+        message += ". Correct issuer.authority.key_passphrase"
+    return type(error)(message)
+
+
+def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object) -> None:
+    """Raise PolicyRefused if the policy would refuse a certificate that is issued now for ``days`` days."""
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
+        policy_enforcement,
+        policy_evaluation,
+        policy_loading,
+    )
+
+    not_before, not_after = compute_validity(days, ca)
+    rules = policy_loading.load_policy(policy)
+    for violation in policy_evaluation.evaluate_certificate(rules, usage, not_before=not_before, not_after=not_after):
+        text = f"the CA would issue certificates for {days} days"
+        explained = replace(violation, text=text, remedy="set the issuer's days to at most that limit")
+        # A rule that is not enforced causes its warning when the certificate is validated.
+        policy_enforcement.refuse_violations([("issuer.authority.days", explained)])

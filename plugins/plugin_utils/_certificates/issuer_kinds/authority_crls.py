@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revoke certificates with a CA whose key file is on the controller, and keep its CRL current."""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
+    CertificateAuthority,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    revoked_certificates as revocation_protocol,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
+
+
+def revoke(params: Options, certificates: Sequence[str], reason: str, check_mode: bool) -> TaskResult:
+    """Revoke those of the PEM certificates that the CA has issued, and return a module result with a row for each.
+
+    Raises:
+        KeyopsError: The CA's certificate cannot be used.
+    """
+    outcome = _run_revocation(params, certificates, reason, check_mode)
+    result = {"changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings, **outcome.extra}
+    problems = [row["problem"] or "" for row in outcome.results if row["state"] == "failed"]
+    if not problems:
+        return result
+    message = f"not all certificates are revoked: {'; '.join(dict.fromkeys(problems))}"
+    return {**result, "failed": True, "msg": message, "error_class": outcome.relay}
+
+
+def renew(settings: Mapping[str, Any], playbook_dir: str, check_mode: bool) -> str | None:
+    """Sign a new CRL if one is due, and return its path; else None.
+
+    Of several concurrent callers, one signs. A CA without a directory of records gets no CRL: if the records are lost
+    or elsewhere, an empty CRL would make revoked certificates valid again.
+
+    Raises:
+        KeyopsError: A due CRL cannot be signed, or the CRL at ``crl_url`` cannot be checked.
+    """
+    try:
+        params, _warnings = issuer_settings.read_ca_options(settings, playbook_dir)
+        ca = ca_settings.load_ca(params)
+    except KeyopsError as error:
+        if not settings.get("crl_url"):
+            return None  # nothing is known to depend on a CRL, and the issuer's ``inspect`` reports the error
+        raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
+
+    try:
+        if not _is_crl_due(params, ca):
+            return None
+        outcome = _run_revocation(params, [], "cessationOfOperation", check_mode)
+    except KeyopsError as error:
+        raise authority_checks.explain_error(error, params, "cannot renew its CRL") from error
+    # Another process may have signed it while this one waited for the lock.
+    return str(outcome.extra["crl"]) if outcome.changed else None
+
+
+def _is_crl_due(params: Options, ca: CertificateAuthority) -> bool:
+    """Return whether the CA needs a CRL, and has none that is fresh."""
+    ca_settings.check_crl_days(params["crl_days"])
+    records = Records(params["records"], params["certificate"], ca.key_id)
+    if not ca.may_sign_crls or not records.exists():
+        return False
+    if crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
+        return False
+    return bool(params["crl_url"]) or records.is_in_use()
+
+
+def _run_revocation(
+    params: Options, certificates: Sequence[str], reason: str, check_mode: bool
+) -> FlowResult[str, RevocationRow]:
+    """Run the module revoked_certificates in this process."""
+    # Not at the top: a run with nothing to sign does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
+
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the CA's key
+    options = revocation_protocol.Options(
+        key=params["key"],
+        key_passphrase=params["key_passphrase"],
+        key_pin=params["key_pin"],
+        certificate=params["certificate"],
+        records=params["records"],
+        crl_days=params["crl_days"],
+        certificates=list(certificates),
+        reason=reason,
+        create_crl=True,
+        days=None,
+    )
+    try:
+        return revoked_certificates.run(HostTask(options, check_mode))
+    except OSError as error:
+        raise safe_directories.explain_error(error, "the CA's records") from error

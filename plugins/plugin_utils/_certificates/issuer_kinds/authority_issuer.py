@@ -1,0 +1,127 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The issuer ``authority``: the user's own CA, whose key is in a file or on a token, here or on another host.
+
+Only a key file on the controller is used directly. The code that signs is imported where it is used: it costs about
+35 ms, and a run with nothing to sign does not need it.
+"""
+
+from __future__ import annotations
+
+import datetime
+import json
+import os
+from collections.abc import Collection, Sequence
+from typing import ClassVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
+    authority_checks,
+    authority_crls,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    Issuer,
+    IssuerContext,
+    IssuerStatus,
+)
+
+#: The names that Ansible accepts for the controller, even if the inventory lacks them.
+_CONTROLLER_NAMES = ("localhost", "127.0.0.1", "::1")
+_SECRET_SETTINGS = ("key_passphrase", "key_pin")
+_SIGNING_OPTIONS = {name: spec for name, spec in _options.SIGNING_CA.items() if name not in ("requests", "on_refusal")}
+
+
+class AuthorityIssuer(Issuer):
+    """Its settings are those of the module signed_certificates, and the CA's ``host``."""
+
+    kind = "authority"
+    options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
+
+    def identify(self) -> str:
+        if "host" in self.settings:
+            return f"authority {self.settings['host']}:{self.settings['certificate']}"
+
+        path = os.path.expanduser(str(self.settings["certificate"]))
+        try:
+            content = safe_files.read_file(path, follow_links=True)
+            ca_certificate = certificate_reading.parse(content, path)[0]
+            return f"authority {ca_certificate.key_id[:16]}"
+        except KeyopsError:  # signed_certificates reports it when there is something to sign
+            return ""
+
+    def check(self, context: CheckContext) -> None:
+        local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
+        params, _warnings = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
+        ca = authority_checks.check_ca(params, "host" not in self.settings, context.decrypt)
+        if context.usage and context.policy is not None:
+            authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy)
+
+    def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
+
+        csrs = [order["request"] for order in orders]
+        params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
+        context.warnings.extend(warnings)
+
+        outcome = run_flow(signed_certificates.run, HostTask(params))
+        if isinstance(outcome, FlowResult):
+            return {"results": outcome.results, "warnings": outcome.warnings}
+        return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
+
+    def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
+        """Revoke, and sign a new CRL. The settings that concern only new certificates need not be valid."""
+        settings = issuer_settings.select(self.settings, _options.CA)
+        params, warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
+        context.warnings.extend(warnings)
+        return authority_crls.revoke(params, certificates, reason, context.check_mode)
+
+    def needs_tasks(self) -> bool:
+        settings = issuer_settings.require_dictionary(self.settings)
+        return "host" in settings or is_token(str(settings.get("key")))
+
+    def find_revoking_module(self) -> str | None:
+        return "revoked_certificates" if self.needs_tasks() else None
+
+    def needs_crl_task(self) -> bool:
+        return self.needs_tasks()
+
+    def compute_batch_id(self, scope: str) -> str:
+        public_settings = {name: str(value) for name, value in self.settings.items() if name not in _SECRET_SETTINGS}
+        public_settings["key"] = public_settings["key"].partition("?")[0]  # a PIN may follow
+        return canonical.hash_bytes(json.dumps([scope, public_settings], sort_keys=True).encode())
+
+    def warn_of_unknown_host(self, hosts: Collection[str]) -> list[str]:
+        """Only warn, because Ansible may still reach the host by that name."""
+        host = self.settings.get("host")
+        if host is None or not hosts or host in hosts or host in _CONTROLLER_NAMES:
+            return []
+        return [f"issuer.authority.host: {host} is not a host of the inventory; check its name"]
+
+    def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
+        if "host" in self.settings:
+            return IssuerStatus()
+        try:
+            params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+            ca = ca_settings.load_ca(params)
+        except KeyopsError as error:
+            return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
+        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)))
+
+    def renew_crl(self, playbook_dir: str, check_mode: bool) -> str | None:
+        if self.needs_crl_task():
+            return None
+        return authority_crls.renew(self.settings, playbook_dir, check_mode)

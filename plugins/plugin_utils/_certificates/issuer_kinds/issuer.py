@@ -1,0 +1,199 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The interface of all kinds of issuers. A new kind is one subclass of ``Issuer`` and one entry in registry.py.
+
+An instance wraps the settings as the user wrote them. They may contain a passphrase, so no message quotes a value.
+Whatever an issuer returns is untrusted: key_certificate validates it.
+"""
+
+from __future__ import annotations
+
+import datetime
+import difflib
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, ClassVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+
+_OPTION_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,39}")
+
+
+@dataclass(frozen=True)
+class CheckContext:
+    """What an issuer is checked against.
+
+    Attributes:
+        usage: The usage of the keys to certify. Without one, the policy is not checked.
+        policy: The option ``policy`` as the user wrote it, or None.
+        playbook_dir: The base of a CA's relative paths.
+        decrypt: Whether to verify the passphrase of an encrypted CA or account key, which is slow by design.
+    """
+
+    usage: str | None
+    policy: object
+    playbook_dir: str
+    decrypt: bool = True
+
+
+@dataclass(frozen=True)
+class IssuerContext:
+    """The parts of the task that an issuer needs to issue or revoke.
+
+    Attributes:
+        vault: The task's vault, or None.
+        playbook_dir: The base of a CA's relative paths.
+        call: The function that runs a step of key_certificate on the host. A revocation must not use it.
+        warnings: The list to which the issuers add their warnings.
+        check_mode: Whether to predict a revocation. Nothing is issued in check mode.
+    """
+
+    vault: Any
+    playbook_dir: str
+    call: CallStep = field(repr=False)
+    warnings: list[str] = field(default_factory=list)
+    check_mode: bool = False
+
+    def read_options(self, spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
+        """Return an issuer's options with their defaults, and keep the warnings. Raise OptionError for a mistake."""
+        params, warnings = issuer_settings.read_options(spec, options)
+        self.warnings.extend(warnings)
+        return params
+
+
+@dataclass(frozen=True)
+class IssuerStatus:
+    """What the controller knows about a CA's own certificate.
+
+    Attributes:
+        not_after: The earliest expiry in the CA's chain, or None if it is unknown.
+        warnings: Texts that are the same for all hosts.
+    """
+
+    not_after: datetime.datetime | None = None
+    warnings: tuple[str, ...] = ()
+
+
+class Issuer(ABC):
+    """One configured CA. The abstract members are all that a CA needs if the controller can call it directly."""
+
+    #: The member of the option ``issuer`` that selects this class.
+    kind: ClassVar[str]
+    #: The settings, as an Ansible argument spec.
+    options: ClassVar[ArgumentSpec]
+    #: Whether the issuer leaves each certificate in a file on the host, instead of returning it.
+    replies_in_files: ClassVar[bool] = False
+
+    def __init__(self, settings: Any) -> None:
+        self.settings = settings
+
+    @abstractmethod
+    def identify(self) -> str:
+        """Return a stable identifier of the CA that begins with the kind, or "" if it cannot be determined.
+
+        A changed identifier causes keys to be rotated. It must therefore omit credentials, validity periods and
+        directories on the controller, which differ between checkouts of one inventory.
+        """
+
+    @abstractmethod
+    def check(self, context: CheckContext) -> None:
+        """Raise a KeyopsError if it is known, without the network, that no acceptable certificate will be issued."""
+
+    @abstractmethod
+    def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
+        """Return a module result whose ``results`` has an ``IssuedRow`` for each CSR, in the same order.
+
+        A refused CSR must not affect the others. Raise a KeyopsError only for a failure of all.
+        """
+
+    @abstractmethod
+    def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
+        """Return a module result whose ``results`` has a ``RevocationRow`` for each PEM certificate, in the same order.
+
+        A certificate of another CA is never revoked, and must not affect the others. A repetition changes nothing.
+        """
+
+    def validate(self, key: str) -> None:
+        """Raise OptionError if a setting is unknown or missing. ``key`` is the path or URI of the key to certify."""
+        prefix = f"issuer.{self.kind}: for {key}"
+        required = sorted(name for name, option in self.options.items() if option.get("required"))
+        optional = sorted(self.options.keys() - set(required))
+        expected = f"it needs {', '.join(required) or 'no option'}, and may have {', '.join(optional) or 'no other'}"
+        if not isinstance(self.settings, Mapping):
+            raise OptionError(f"{prefix}: it must be a dictionary; {expected}")
+
+        unknown = describe_unknown(self.settings, self.options, "option")
+        if unknown:
+            raise OptionError(f"{prefix}: {unknown}; {expected}")
+        missing = [name for name in required if name not in self.settings]
+        if missing:
+            raise OptionError(f"{prefix}: {missing[0]} is missing; {expected}")
+
+    def needs_tasks(self) -> bool:
+        """Return whether only the tasks ``ask_KIND.yml`` of the role certify can issue, instead of ``issue``."""
+        return False
+
+    def find_revoking_module(self) -> str | None:
+        """Return the module that ``revoke_KIND.yml`` of the role certify must run instead of ``revoke``, if any."""
+        return None
+
+    def needs_crl_task(self) -> bool:
+        """Return whether only an Ansible task can renew the CA's CRL, instead of ``renew_crl``."""
+        return False
+
+    def compute_batch_id(self, scope: str) -> str:
+        """Return a digest that is equal for all CSRs that one task can sign together, or "" if there is no such task.
+
+        Args:
+            scope: A host name, or empty if the CSRs of several hosts may be signed together.
+        """
+        return ""
+
+    def get_days(self) -> object:
+        """Return the unvalidated validity period of new certificates, or None if the CA chooses it."""
+        return self.settings.get("days")
+
+    def list_own_keys(self) -> list[str]:
+        """Return the issuer's own keys that a play may generate, and that cannot be checked before it has."""
+        return []
+
+    def describe_for_rotation(self) -> dict[str, Any]:
+        """Return the options that tell key_rotation which CA certifies a key. They are sent to the host."""
+        return {"issuer_id": self.identify()}
+
+    def warn_of_unknown_host(self, hosts: Collection[str]) -> list[str]:
+        """Return a warning if the CA is on a host that the inventory lacks."""
+        return []
+
+    def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
+        """Return when the CA's own certificate expires, if the controller has it, with a warning if that is soon."""
+        return IssuerStatus()
+
+    def renew_crl(self, playbook_dir: str, check_mode: bool) -> str | None:
+        """Sign a new CRL if this collection keeps the CA's CRL and one is due, and return its path; else None."""
+        return None
+
+
+def describe_unknown(given: Mapping[Any, object], known: Collection[str], noun: str) -> str:
+    """Name the first unknown member of a dictionary, and a similar known one; return "" if all are known.
+
+    A name is not quoted if it may be a part of a secret, as when YAML has split a passphrase at a comma.
+    """
+    for name, value in given.items():
+        if name in known:
+            continue
+        similar = difflib.get_close_matches(str(name), known, 1)
+        is_plain_name = _OPTION_NAME.fullmatch(str(name)) and (value is not None or similar)
+        if not is_plain_name:
+            return f"it has an unknown {noun} (check for a missing space after a colon, or missing quotes)"
+        suggestion = f" (did you mean {similar[0]}?)" if similar else ""
+        return f"the {noun} {name} is unknown{suggestion}"
+    return ""

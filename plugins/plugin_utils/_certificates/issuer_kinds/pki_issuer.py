@@ -1,0 +1,90 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The issuer ``pki``: the PKI secrets engine of OpenBao or HashiCorp Vault.
+
+The code that talks to the server is imported where it is used, because it needs the optional library hvac.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    Issuer,
+    IssuerContext,
+)
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+
+
+class PkiIssuer(Issuer):
+    """The server is the one in the setting ``vault``, or else the one in the task's own option ``vault``."""
+
+    kind = "pki"
+    options: ClassVar[ArgumentSpec] = {name: spec for name, spec in _options.PKI_ENGINE.items() if name != "requests"}
+
+    def identify(self) -> str:
+        mount = str(self.settings.get("mount") or "pki").strip("/")
+        return f"pki {mount}/{self.settings['role']}"
+
+    def check(self, context: CheckContext) -> None:
+        # The engine shortens ``days`` to its role's limit, so the policy may accept the certificate anyway.
+        issuer_settings.read_options(self.options, dict(self.settings))
+
+    def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
+
+        csrs = [order["request"] for order in orders]
+        params = context.read_options(_options.PKI_ENGINE, {**self.settings, "requests": csrs})
+        with _connect(params["vault"], context) as server:
+            return pki_engine.sign(server, cast(Options, params))
+
+    def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
+        """Revoke without a reason, which the engine does not record. Only ``vault`` and ``mount`` must be valid."""
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_revocation
+
+        spec = {name: self.options[name] for name in ("vault", "mount")}
+        params = context.read_options(spec, issuer_settings.select(self.settings, spec))
+        with _connect(params["vault"], context) as server:
+            return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
+
+    def find_revoking_module(self) -> str | None:
+        """Use a separate task for an engine in ``keyops_vault``, so that other revocations do not depend on that."""
+        has_own_vault = issuer_settings.require_dictionary(self.settings).get("vault")
+        return None if has_own_vault else "vault_revocation"
+
+
+@contextlib.contextmanager
+def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> Iterator[Server]:
+    """Yield a client for the issuer's own server, or else for the task's. Raise OptionError if there is neither."""
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
+        read_server_options,
+    )
+
+    if vault_options is None and hasattr(context.vault, "server"):
+        yield context.vault.server
+        return
+    if vault_options is None or vault_options["backend"] != "openbao":
+        raise OptionError(
+            "issuer.pki.vault: the PKI engine runs on a vault server; set vault: {backend: openbao, url: ...} in the "
+            "issuer"
+        )
+
+    _mistaken_secrets.check_header_secret("issuer.pki.vault.token", vault_options["token"])
+    with contextlib.closing(Server(read_server_options(vault_options, os.environ))) as server:
+        yield server
+        context.warnings.extend(server.warnings())

@@ -1,0 +1,49 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The kinds of issuers. The option ``issuer`` is a dictionary with one member, whose name is the kind."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.acme_issuer import AcmeIssuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
+    AuthorityIssuer,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    Issuer,
+    describe_unknown,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.pki_issuer import PkiIssuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
+    TasksIssuer,
+)
+
+KINDS: dict[str, type[Issuer]] = {
+    AcmeIssuer.kind: AcmeIssuer,
+    PkiIssuer.kind: PkiIssuer,
+    AuthorityIssuer.kind: AuthorityIssuer,
+    TasksIssuer.kind: TasksIssuer,
+}
+
+
+def load(option: object, key: str = "") -> Issuer:
+    """Return the issuer that the option ``issuer`` selects, without validating its settings.
+
+    Raises:
+        OptionError: The kind is unknown, or there are several. The message names ``key``, the key to certify.
+    """
+    prefix = f"issuer: for {key}" if key else "issuer"
+    expected = f"it must have exactly one of {', '.join(KINDS)}"
+    if not isinstance(option, Mapping):
+        raise OptionError(f"{prefix}: {expected}")
+    unknown = describe_unknown(option, KINDS, "kind")
+    if unknown:
+        raise OptionError(f"{prefix}: {unknown}; {expected}")
+    if len(option) != 1:
+        raise OptionError(f"{prefix}: {expected}")
+    ((kind, settings),) = option.items()
+    return KINDS[kind](settings)

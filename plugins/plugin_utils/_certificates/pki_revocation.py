@@ -1,0 +1,140 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Revoke certificates at the PKI engine of a vault server.
+
+A serial number alone never revokes anything. The engine counts as a certificate's issuer if it stores the same bytes,
+or if it stores nothing under that serial number (``no_store``) and one of its CAs has signed the certificate.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+from urllib.parse import quote
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    VaultError,
+    VaultForbidden,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    record_missing_library(error)
+
+_PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+
+
+def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: bool) -> TaskResult:
+    """Revoke the given certificates at the OpenBao or Vault PKI engine that issued them, and return each outcome.
+
+    Raises:
+        OptionError: The mount is not a valid name.
+    """
+    if not re.fullmatch(f"{_PATH_SEGMENT}(?:/{_PATH_SEGMENT})*", mount):
+        raise OptionError("mount: it must consist of letters, digits, '_', '.', '-' and '/'")
+    get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
+
+    def revoke_one(certificate: x509.Certificate) -> Outcome:
+        """Revoke one certificate, except in check mode, and return the outcome ``revoked``.
+
+        The outcome is ``unknown`` if the vault server's PKI secrets engine did not issue the certificate.
+        """
+        stored = _read_engine_data(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
+        if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
+            return Outcome("unknown")
+        if stored.get("revocation_time"):
+            return Outcome("revoked")
+        if check_mode:
+            return Outcome("revoked", changed=True)
+        return _revoke(server, mount, certificate)
+
+    return revocation_outcomes.revoke_each(certificates, revoke_one)
+
+
+def _is_issued_by_engine(
+    certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]
+) -> bool:
+    """Return whether the PKI secrets engine of an OpenBao or HashiCorp Vault server issued the certificate.
+
+    ``stored`` is the engine's entry for that serial number, and must hold the same certificate. If it is empty, one of
+    the engine's CA keys, from ``get_issuer_keys``, must have signed the certificate.
+    """
+    if stored:
+        stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
+        return stored_der == certificate.public_bytes(Encoding.DER)
+    return any(is_signed_by(certificate, key) for key in get_issuer_keys())
+
+
+def _format_serial(serial: int) -> str:
+    """Format a serial number as the PKI engine expects it: hexadecimal bytes, separated by hyphens."""
+    length = max(1, (serial.bit_length() + 7) // 8)
+    return abs(serial).to_bytes(length, "big").hex("-")
+
+
+def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
+    """Return the public keys of all CAs in the vault server's PKI secrets engine at the path ``mount``."""
+    names = _read_engine_data(server, "list", f"{mount}/issuers").get("keys") or []
+    certificates = []
+    for name in names:
+        issuer = _read_engine_data(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json")
+        certificates.append(str(issuer.get("certificate")))
+
+    try:
+        return [x509.load_pem_x509_certificate(pem.encode()).public_key() for pem in certificates]
+    except ValueError as error:
+        raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
+
+
+def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, Any]:
+    """Request a public API path of a vault server's PKI secrets engine, and return the response's ``data``.
+
+    Return an empty mapping if nothing is stored there. These paths need no ACL policy.
+    """
+    response = server.request(method, path)
+    data = response.body.get("data")
+    if response.status == 404 and response.body.get("errors") == []:
+        return {}
+    if response.status != 200 or not isinstance(data, Mapping):
+        raise VaultError(
+            f"{path} cannot be read ({response.status} {response.errors}); check that mount is a PKI engine"
+        )
+    return data
+
+
+def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcome:
+    """Have the vault server's PKI secrets engine at ``mount`` revoke a certificate, and return the outcome.
+
+    An expired certificate counts as already revoked.
+    """
+    pem = certificate.public_bytes(Encoding.PEM).decode()
+    response = server.submit("post", f"{mount}/revoke", {"certificate": pem})
+    if response.status == 403:
+        raise VaultForbidden(
+            f"vault: this credential may not revoke at {mount}/revoke; use that of the duty issuer, and run the "
+            "playbook vault with a role of this engine in keyops_vault_pki_roles"
+        )
+    data = response.body.get("data")
+    if response.status == 200 and isinstance(data, Mapping) and data.get("revocation_time"):
+        return Outcome("revoked", changed=True)
+
+    warning_text = " ".join(str(warning) for warning in response.body.get("warnings") or [])
+    warning_line = " ".join(warning_text.split())[:300]
+    if response.status == 200 and "already expired" in warning_line:  # the engine keeps those off its CRL
+        return Outcome("revoked")
+    raise VaultError(
+        f"{mount}/revoke did not revoke serial number {certificate.serial_number:x} "
+        f"({response.status} {response.errors or warning_line}); see the server's log"
+    )

@@ -1,0 +1,34 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of issuer_revocation."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import issuer_revocation as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
+
+
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Revoke the certificates that the issuer has issued, and return the outcome for each certificate.
+
+    The settings are not validated as a whole: a mistake that only concerns issuing must not delay a revocation.
+    """
+    issuer = registry.load(task.params["issuer"])
+    module = issuer.find_revoking_module()
+    if module:
+        message = f"issuer.{issuer.kind}: nothing was revoked; this issuer requires the module {module}"
+        return {"failed": True, "msg": message, "error_class": OptionError.__name__, "waiting": issuer.kind}
+    certificates = task.params["certificates"]
+    if not certificates:
+        return {"changed": False, "results": []}
+
+    context = IssuerContext(None, task.playbook_dir, task.call, check_mode=task.check_mode)
+    result = issuer.revoke(certificates, task.params["reason"], context)
+    return add_warnings(result, context.warnings)
