@@ -61,6 +61,8 @@ options:
           - If empty, a CSR for C(serverAuth) uses the common name as its SAN, provided that it is a fully qualified
             domain name or an IP address, because clients check only SANs. Any other CSR uses the subject's
             C(emailAddress).
+          - A derived DNS name is in lower case, with A-labels and without a trailing dot. There is a warning if the
+            list of a server omits its common name.
         type: list
         elements: str
         default: []

@@ -6,16 +6,20 @@
 The limits come from the CA's certificate and from its issuers in the same file: expiry, path length, name constraints
 and extended key usages. A certificate has the content of its CSR. An extension is copied only if it is known here or
 the CA's operator has allowed it.
+
+With cross-signed certificates, the CA lasts as long as its longest-lived path. The other limits of all currently valid
+paths apply, so that a certificate is valid under each root.
 """
 
 from __future__ import annotations
 
 import datetime
+import itertools
 import re
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_paths, name_constraints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
@@ -63,25 +67,24 @@ class CertificateAuthority:
             extensions: The dotted OIDs of additional extensions that a CSR may request.
 
         Raises:
-            OptionError: A certificate is not a CA certificate, or the chain is out of order.
+            OptionError: A certificate is not a CA certificate, or is not part of the CA's chain.
         """
         for oid in extensions:
             additional_extensions.check_oid(oid)
         self._allowed_extensions = extensions
-        self.chain = _parse_chain(content)
+        paths = ca_paths.list_paths(_parse_chain(content))
+        now = times.now()
+        current_paths = [path for path in paths if _find_start(path) <= now < _find_end(path)]
+        self._paths = current_paths or [max(paths, key=_find_end)]
+        #: The certificates of these paths, beginning with one of the CA itself.
+        self.chain = tuple(dict.fromkeys(itertools.chain.from_iterable(self._paths)))
         try:
             self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
         except (ValueError, UnsupportedAlgorithm) as error:
             raise OptionError("certificate: its public key is damaged or unsupported; use another CA") from error
 
-        for certificate, issuer in zip(self.chain, self.chain[1:]):
-            if certificate.issuer != issuer.subject:
-                raise OptionError(
-                    "certificate: the chain is out of order; put the CA's own certificate first, then its issuer's, "
-                    "and so on"
-                )
-        self.not_before = max(get_utc_time(certificate, "not_valid_before") for certificate in self.chain)
-        self.not_after = min(get_utc_time(certificate, "not_valid_after") for certificate in self.chain)
+        self.not_before = _find_start(self.chain)
+        self.not_after = max(_find_end(path) for path in self._paths)
 
     def check_key(self, key: Any) -> None:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
@@ -98,27 +101,40 @@ class CertificateAuthority:
             )
 
     def list_expiry_warnings(self, days: int, now: datetime.datetime) -> list[str]:
-        """Return a warning if the chain expires so soon that the operator must prepare its replacement.
+        """Return a warning for each path that expires so soon that the operator must prepare its replacement.
 
         The notice period ends when certificates for ``days`` days no longer get their full lifetime. The text is the
         same for all hosts, so that Ansible shows it once.
         """
-        first_to_expire = min(self.chain, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
-        lifetime = self.not_after - get_utc_time(first_to_expire, "not_valid_before")
-        notice = min(_EXPIRY_NOTICE, lifetime / 3)
-        if (self.not_after - now - notice).days >= days:
-            return []
+        warnings = []
+        for path in self._paths:
+            first_to_expire = min(path, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
+            end = _find_end(path)
+            lifetime = end - get_utc_time(first_to_expire, "not_valid_before")
+            notice = min(_EXPIRY_NOTICE, lifetime / 3)
+            if (end - now - notice).days < days:
+                warnings.append(self._describe_expiry(first_to_expire, days, now))
+        return list(dict.fromkeys(warnings))
 
-        subject = escape_controls(first_to_expire.subject.rfc4514_string())
-        expiry = times.format_time(self.not_after)
-        if now < self.not_after:
+    def _describe_expiry(self, certificate: x509.Certificate, days: int, now: datetime.datetime) -> str:
+        """Return the consequence of a CA certificate's expiry, and the remedy."""
+        subject = escape_controls(certificate.subject.rfc4514_string())
+        end = get_utc_time(certificate, "not_valid_after")
+        expiry = times.format_time(end)
+        if end < self.not_after:
+            issuer = escape_controls(certificate.issuer.rfc4514_string())
+            return (
+                f"The CA certificate {subject} from {issuer} expires at {expiry}, and clients then need another of the "
+                "CA's paths. Once none needs this one, remove it from the file that issuer.authority.certificate names"
+            )
+        if now < end:
             problem = f"expires at {expiry}, and no certificate from it lasts longer (days is {days})"
         else:
             problem = f"expired at {expiry}, so its certificates are invalid"
-        return [
+        return (
             f"The CA certificate {subject} {problem}. Renew it in the file that issuer.authority.certificate names, or "
             "configure a new CA, and have clients trust it"
-        ]
+        )
 
     @property
     def may_sign_crls(self) -> bool:
@@ -193,15 +209,26 @@ class CertificateAuthority:
     def _find_path_length(self) -> int | None:
         """Return the path length for a direct subordinate CA: None if unlimited, negative if none is allowed."""
         lengths: list[int] = []
-        for depth, certificate in enumerate(self.chain):
-            limit = _get_extension(certificate, x509.BasicConstraints).path_length
-            if limit is not None:
-                lengths.append(limit - depth - 1)
+        for path in self._paths:
+            for depth, certificate in enumerate(path):
+                limit = _get_extension(certificate, x509.BasicConstraints).path_length
+                if limit is not None:
+                    lengths.append(limit - depth - 1)
         return min(lengths, default=None)
 
     def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
         return certificate_signature.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
+
+
+def _find_start(certificates: Sequence[x509.Certificate]) -> datetime.datetime:
+    """Return the time from which all of these certificates are valid."""
+    return max(get_utc_time(certificate, "not_valid_before") for certificate in certificates)
+
+
+def _find_end(certificates: Sequence[x509.Certificate]) -> datetime.datetime:
+    """Return the time at which the first of these certificates expires."""
+    return min(get_utc_time(certificate, "not_valid_after") for certificate in certificates)
 
 
 def compute_validity(days: int, ca: CertificateAuthority | None) -> tuple[datetime.datetime, datetime.datetime]:
@@ -294,7 +321,12 @@ def _parse_csr(
             oid = extension.oid.dotted_string
             if type(extension.value).__name__ not in _KNOWN_EXTENSIONS and oid not in allowed_extensions:
                 unknown.append(oid)
-    except (FormatError, ValueError, TypeError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType) as error:
+    except UnsupportedAlgorithm as error:
+        raise IssuerRefused(
+            "the library cryptography on the CA's host cannot verify the CSR's algorithm, so there is no proof of "
+            "possession; upgrade it, or create the CSR with the module csr"
+        ) from error
+    except (FormatError, ValueError, TypeError, x509.UnsupportedGeneralNameType) as error:
         raise IssuerRefused("it is not a valid PEM CSR; create one with the module csr") from error
 
     if not verified:
@@ -304,6 +336,12 @@ def _parse_csr(
         )
     if unknown:
         raise IssuerRefused(f"it requests the extension {unknown[0]}, which is not listed in extensions")
+    has_critical_names = (x509.SubjectAlternativeName.oid.dotted_string, True) in content.extensions
+    if not list(csr.subject) and not (content.alt_names and has_critical_names):
+        raise IssuerRefused(
+            "it has an empty subject and no critical subject alternative name, which Java rejects (RFC 5280 section "
+            "4.2.1.6); give it a subject, or create it with the module csr"
+        )
     if not content.key_usage:
         raise IssuerRefused(
             "it has no key usage, so the certificate would allow every use; create it with the module csr"

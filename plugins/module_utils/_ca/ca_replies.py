@@ -40,6 +40,12 @@ class _Candidate:
     issuer: bytes
     is_current: bool
     not_after: str
+    issuer_key_identifier: bytes
+
+    @property
+    def link(self) -> tuple[bytes, str, bytes, bytes]:
+        """The names and keys of subject and issuer, which a renewed certificate shares."""
+        return self.subject, self.facts.key_id, self.issuer, self.issuer_key_identifier
 
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
@@ -86,24 +92,67 @@ def _unwrap_pkcs7(block: bytes) -> list[bytes]:
 
 
 def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[CertificateFacts, ...]:
-    """Return the key's certificate, followed by each of its issuers that the CA's reply contains.
+    """Return the key's certificate, followed by the CA certificates of all its paths in the CA's reply.
 
-    If the reply has no certificate for the key, the path begins with another one; the caller must check.
+    If the reply has no certificate for the key, the result begins with another one; the caller must check.
     """
+    by_der = {}
+    for path in list_paths(reply, key_id):
+        by_der.update({facts.der: facts for facts in path})
+    return tuple(by_der.values())
+
+
+def list_paths(reply: Sequence[CertificateFacts], key_id: str) -> list[tuple[CertificateFacts, ...]]:
+    """Return the best path from the key's certificate upwards, and one for each further CA that has cross-signed."""
     unique = {facts.der: facts for facts in reply if facts.kind == certificate_parts.CERTIFICATE}
     candidates = [_build_candidate(facts) for facts in unique.values()]
     if not candidates:
-        return ()
+        return []
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, str]:
         """Return a sort key: prefer a currently valid certificate, then an end entity's, then the latest expiry."""
         return candidate.is_current, not candidate.facts.is_authority, candidate.not_after
 
     matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
-    path = [max(matching or candidates, key=rank)]
+    paths = [_complete_path([max(matching or candidates, key=rank)], candidates)]
+    while branch := _find_branch(paths, candidates):
+        paths.append(_complete_path(branch, candidates))
+    return [_list_facts(path) for path in paths]
+
+
+def find_chain_expiry(certificates: Sequence[CertificateFacts]) -> str | None:
+    """Return when the longest-lived path of the first certificate's issuers expires, or None without issuers."""
+    path_ends = []
+    for path in list_paths(certificates, certificates[0].key_id):
+        expiry_times = [describe.describe_certificate(issuer)["not_after"] for issuer in path[1:]]
+        path_ends.append(min(filter(None, expiry_times), default=""))
+    return max(path_ends, default="") or None
+
+
+def _list_facts(path: Sequence[_Candidate]) -> tuple[CertificateFacts, ...]:
+    return tuple(candidate.facts for candidate in path)
+
+
+def _complete_path(path: list[_Candidate], candidates: Sequence[_Candidate]) -> list[_Candidate]:
     while issuer := _find_issuer(path, candidates):
         path.append(issuer)
-    return tuple(candidate.facts for candidate in path)
+    return path
+
+
+def _find_branch(paths: Sequence[list[_Candidate]], candidates: Sequence[_Candidate]) -> list[_Candidate]:
+    """Return the start of a path, up to a valid certificate that one of its CAs has from a further issuer, or []."""
+    used_links: set[object] = set()
+    for path in paths:
+        used_links.update(certificate.link for certificate in path)
+    unused = [candidate for candidate in candidates if candidate.is_current and candidate.link not in used_links]
+    for path in paths:
+        for depth, ca in enumerate(path[1:], 1):
+            subjects = {certificate.subject for certificate in path[: depth + 1]}
+            for candidate in unused:
+                is_same_ca = candidate.subject == ca.subject and candidate.facts.key_id == ca.facts.key_id
+                if is_same_ca and candidate.issuer not in subjects:
+                    return [*path[:depth], candidate]
+    return []
 
 
 def format_unused_subjects(reply: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
@@ -123,7 +172,8 @@ def _build_candidate(facts: CertificateFacts) -> _Candidate:
     not_before = description["not_before"] or ""
     not_after = description["not_after"] or ""
     is_current = not_before <= times.format_time(times.now()) < not_after
-    return _Candidate(facts, _normalize_name(subject), _normalize_name(issuer), is_current, not_after)
+    _own, issuer_key = certificate_parts.read_key_identifiers(facts.der)
+    return _Candidate(facts, _normalize_name(subject), _normalize_name(issuer), is_current, not_after, issuer_key)
 
 
 def _normalize_name(name: der.Element) -> bytes:
@@ -136,7 +186,7 @@ def _normalize_name(name: der.Element) -> bytes:
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
-    """Return the best issuer for the path's last certificate, or None. If no signature verifies, names decide."""
+    """Return the best issuer for the path's last certificate, or None. Without proof, identifiers decide."""
     last = path[-1]
     used = {(certificate.subject, certificate.facts.key_id) for certificate in path}
     used_subjects = {certificate.subject for certificate in path}
@@ -144,7 +194,7 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
     issuers = named
     if len(named) > 1:
         signers = [candidate for candidate in named if _has_signed(candidate, last)]
-        issuers = signers or named
+        issuers = signers or [candidate for candidate in named if _has_identifier(candidate, last)] or named
     unused = [issuer for issuer in issuers if (issuer.subject, issuer.facts.key_id) not in used]
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, bool]:
@@ -155,6 +205,12 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
         return candidate.is_current, extends_path, is_root
 
     return max(unused, key=rank, default=None)
+
+
+def _has_identifier(issuer: _Candidate, certificate: _Candidate) -> bool:
+    """Return whether a certificate's authority key identifier names this issuer's key."""
+    identifier, _above = certificate_parts.read_key_identifiers(issuer.facts.der)
+    return bool(identifier) and identifier == certificate.issuer_key_identifier
 
 
 def _has_signed(issuer: _Candidate, certificate: _Candidate) -> bool:

@@ -10,12 +10,11 @@ from collections.abc import Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
 try:
     from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
     record_missing_library(error)
 
@@ -49,14 +48,19 @@ def _has_issued(issuer_der: bytes, leaf_der: bytes) -> bool:
         leaf = x509.load_der_x509_certificate(leaf_der)
         if issuer.subject != leaf.issuer:
             return False
-        issuer_key = issuer.public_key()
-    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):  # an old file may hold any kind of certificate
+    except (ValueError, x509.InvalidVersion):  # an old file may hold any kind of certificate
         return False
 
     # A self-signed certificate also verifies its own renewal, but is not its chain.
     if certificate_reading.read_der(issuer_der, "").key_id == certificate_reading.read_der(leaf_der, "").key_id:
         return False
-    return certificate_signature.is_signed_by(leaf, issuer_key)
+    outcome = certificate_signature.verify_issuer(leaf, issuer)
+    if outcome is not certificate_signature.Verification.UNSUPPORTED:
+        return outcome is certificate_signature.Verification.VALID
+    # This proves nothing, and need not: clients verify the chain, and would fail without it.
+    issuer_identifier, _above = certificate_parts.read_key_identifiers(issuer_der)
+    _own, named_identifier = certificate_parts.read_key_identifiers(leaf_der)
+    return bool(named_identifier) and named_identifier == issuer_identifier
 
 
 def _has_expired(der: bytes) -> bool:

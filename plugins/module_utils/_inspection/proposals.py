@@ -413,6 +413,11 @@ def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: Certificat
     csr_path = os.path.join(directory, f"{name}.keyops.csr")
     csr_options = proposed_usage.derive_csr_options(chosen.leaf, item["usage"], evidence.facts)
     item["request"] = {"path": csr_path, **csr_options}
+    if {"serverAuth", "clientAuth"} <= set(csr_options.get("extended_key_usage", ())):
+        proposal.notes.append(
+            "public CAs no longer issue clientAuth; remove it from extended_key_usage, unless this key also "
+            "authenticates as a TLS client and your CA issues that"
+        )
 
 
 def _is_rsa_below_2048_bits(algorithm: str) -> bool:

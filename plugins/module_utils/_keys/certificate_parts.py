@@ -24,6 +24,7 @@ _BOOLEAN = 0x01
 _ATTRIBUTES = 0xA0
 _VERSION = 0xA0
 _EXTENSIONS = 0xA3
+_KEY_IDENTIFIER = 0x80
 
 #: The kind, the signed fields, the public key, and a function that parses the extension lists on demand.
 _SignedParts = tuple[str, list[Element], Element, Callable[[], list[Element]]]
@@ -67,6 +68,17 @@ def read(data: bytes, tolerant: bool) -> Parts:
             raise
         extensions = None
     return Parts(kind, fields, public_key.whole, extensions, outer.whole)
+
+
+def read_key_identifiers(data: bytes) -> tuple[bytes, bytes]:
+    """Return a certificate's subject and authority key identifiers, each empty if it is missing or malformed."""
+    extensions = read(data, tolerant=True).extensions or {}
+    try:
+        subject = der.read(extensions.get("2.5.29.14", b"\x04\x00")).body
+        fields = der.read_sequence(extensions.get("2.5.29.35", b"\x30\x00"))
+    except FormatError:
+        return b"", b""
+    return subject, b"".join(field.body for field in fields if field.tag == _KEY_IDENTIFIER)
 
 
 def read_public_key(data: bytes) -> tuple[bytes, bytes]:

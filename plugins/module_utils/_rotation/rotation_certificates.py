@@ -186,18 +186,13 @@ def _read_successor_chain(item: KeyItem, key_id: str) -> CertificateFile | None:
 
 
 def _find_chain_expiry(item: KeyItem, current: CertificateFile) -> str | None:
-    """Return the earliest expiry among the issuers that are installed with a file's first certificate, or None."""
+    """Return when the longest-lived path of issuers that is installed with a file's leaf expires, or None."""
     leaf = current.certificates[0]
     issuers = current.certificates[1:] or _read_separate_chain(item)
     if not issuers:
         return None
 
-    expiry_times = []
-    for issuer in ca_replies.build_path([leaf, *issuers], leaf.key_id)[1:]:
-        not_after = describe.describe_certificate(issuer)["not_after"]
-        if not_after:
-            expiry_times.append(not_after)
-    return min(expiry_times, default=None)
+    return ca_replies.find_chain_expiry([leaf, *issuers])
 
 
 def _read_separate_chain(item: KeyItem) -> list[CertificateFacts]:
@@ -295,7 +290,9 @@ def _warn_of_dropped_names(item: KeyItem) -> list[str]:
     except (ValueError, FormatError, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
 
-    dropped = describe.escape_for_display(", ".join(sorted(old_names - new_names)))
+    new_hosts = {name.lower() for name in new_names if name.startswith("DNS:")}
+    lacking = [name for name in old_names - new_names if name.lower() not in new_hosts]
+    dropped = describe.escape_for_display(", ".join(sorted(lacking)))
     if not dropped:
         return []
     return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]

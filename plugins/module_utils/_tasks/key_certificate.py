@@ -233,9 +233,12 @@ def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
             return None
         if item["key"] and key_bundles.is_keystore(bundle.file.content):
             read_facts(item["key"], item["passphrase"])  # reports a missing password
+        _refuse_unparsable(bundle, path)
         return replace(bundle, parts=tuple(bundle.certificates))
     if not path.endswith(".next"):
-        return _read_file_of_kind(path, certificate_parts.CERTIFICATE)
+        file = _read_file_of_kind(path, certificate_parts.CERTIFICATE)
+        _refuse_unparsable(file, path)
+        return file
 
     # The certificate of a successor key may still be as the CA sent it.
     reply = _read_ca_reply(path)
@@ -243,6 +246,15 @@ def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
     if reply and csr_file and csr_file.parts:
         return reply.select_chain(csr_file.parts[0].key_id)
     return reply
+
+
+def _refuse_unparsable(file: CertificateFile | None, path: str) -> None:
+    """Raise FileError if a file's certificates are complete but unreadable: other programs may accept them."""
+    if file is None or not file.problem:
+        return
+    content = file.file.content
+    if 0 < content.count(b"-----BEGIN CERTIFICATE-----") <= content.count(b"-----END CERTIFICATE-----"):
+        raise FileError(f"{file.problem}. It is not replaced; to get a new one, remove the certificates from {path}")
 
 
 def _read_modification_time(path: str) -> int:

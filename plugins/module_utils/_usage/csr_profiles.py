@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -186,20 +187,34 @@ def _derive_host_names(subject: x509.Name) -> tuple[str, ...]:
     """Return a server's common names as alternative names, since TLS clients check only those (RFC 9525)."""
     alt_names = set()
     for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME):
-        name = _derive_host_name(str(attribute.value))
+        name = derive_host_name(str(attribute.value))
         if name:
             alt_names.add(name)
     return tuple(sorted(alt_names))
 
 
-def _derive_host_name(common_name: str) -> str | None:
-    """Return an alternative name for a common name that is an IP address or a fully qualified host name."""
+def derive_host_name(common_name: str) -> str | None:
+    """Return an alternative name for a common name that is an IP address or a fully qualified host name.
+
+    It has the form that clients compare (RFC 9525 section 6): lower case, A-labels, and no trailing dot.
+    """
+    # Python's codec "idna" maps a sharp s to "ss", unlike clients (IDNA2008). str.lower would add a final sigma.
+    lowered = "".join(character.lower() for character in unicodedata.normalize("NFKC", common_name))
+    name = lowered.replace("\u3002", ".").removesuffix(".")
     try:
-        return f"IP:{ipaddress.ip_address(common_name.partition('%')[0])}"
+        return f"IP:{ipaddress.ip_address(name.strip('[]').partition('%')[0])}"
     except ValueError:
-        if alternative_names.DNS_NAME.fullmatch(common_name) and re.search(r"\.[^.]*[A-Za-z]", common_name):
-            return f"DNS:{common_name}"
-        return None
+        name = ".".join(_encode_label(label) for label in name.split("."))
+        is_host_name = alternative_names.DNS_NAME.fullmatch(name) and re.search(r"\.[^.]*[a-z]", name)
+        return f"DNS:{name}" if is_host_name and len(name) <= 253 else None
+
+
+def _encode_label(label: str) -> str:
+    """Return the A-label for a label of letters, marks, digits and hyphens (RFC 5890), and any other unchanged."""
+    categories = {unicodedata.category(character)[0] for character in label.replace("-", "")}
+    if label.isascii() or not categories <= {"L", "M", "N"}:
+        return label
+    return "xn--" + label.encode("punycode").decode("ascii")
 
 
 def write(content: Content, private_key: Any) -> bytes:

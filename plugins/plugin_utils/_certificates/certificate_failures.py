@@ -54,7 +54,10 @@ def describe_refusal(plan: CertificatePlan) -> str:
     serial = describe.escape_for_display(note["serial"])
     reply_path = describe.escape_for_display(note["reply"])
     note_path = describe.escape_for_display(note["path"])
-    return f"{reason} (serial number {serial}, kept in {reply_path}; no other is ordered until you remove {note_path})"
+    return (
+        f"{reason} (serial number {serial}, kept in {reply_path}; for the same request and issuer, no other is ordered "
+        f"until you remove {note_path})"
+    )
 
 
 def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
@@ -62,7 +65,7 @@ def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
     message = (
         f"the issued certificate was rejected, and the existing files are unchanged: {reasons}. Have it revoked, and "
-        "correct the issuer's configuration"
+        "correct the request or the issuer's configuration"
     )
     return {"class": type(refused_plans[0].refusal).__name__, "message": message}
 

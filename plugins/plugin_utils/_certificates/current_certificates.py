@@ -9,11 +9,12 @@ from __future__ import annotations
 import datetime
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
+    FileError,
     FileMissing,
     FormatError,
     OptionError,
@@ -21,7 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
     ContentOptions,
@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_con
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, server_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 
 try:
@@ -97,6 +97,8 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
     comparable = expected
     if not content.alt_names:
         comparable = csr_profiles.omit_derived_emails(expected, item)
+    if not item["subject_alt_name"] and content.alt_names != comparable.alt_names:
+        comparable = server_names.restore_verbatim_names(comparable)
     expected_facts: Mapping[str, object] = comparable.describe()
     for name, actual in content.describe().items():
         if actual == expected_facts[name]:
@@ -145,6 +147,9 @@ def evaluate_current_certificate(
 
     Returns:
         The certificate, or None if it is missing or invalid; and the reason to replace it, or "" to keep it.
+
+    Raises:
+        FileError: The certificate may be valid, but not even its validity period can be read.
     """
     if not inspection["certificate"]:
         return None, "there is no certificate yet"
@@ -153,6 +158,7 @@ def evaluate_current_certificate(
     try:
         current = issued.read(inspection["certificate"])
         _require_leaf_first(current, key_id)
+        _require_readable_dates(current)
         current.require_currently_valid()
     except CertificateRefused as error:
         return None, f"the current certificate cannot be kept: {error}"
@@ -162,12 +168,14 @@ def evaluate_current_certificate(
         return current, ""
 
     # An issuer may have changed what was requested, so the CSR is compared with the earlier CSR, not the certificate.
-    if inspection["asked"] and inspection["asked"] != csr.digest:
+    equivalent_csrs = _list_equivalent_csrs(csr, item)
+    if inspection["asked"] and inspection["asked"] not in [other.digest for other in equivalent_csrs]:
         return current, "the CSR has changed since the current certificate was issued"
     # Releases up to 0a87812 left no installation note. They certified only keys that they had generated, and compared
     # the modification times of the files.
     is_from_old_release = not (inspection["asked"] or inspection["foreign_key"])
-    if is_from_old_release and inspection["newer"] and _list_differences(current, csr):
+    may_be_outdated = is_from_old_release and inspection["newer"] and not _find_parsing_problem(current)
+    if may_be_outdated and all(_list_differences(current, other) for other in equivalent_csrs):
         return current, "the requested names or purposes have changed since the current certificate was issued"
 
     if item["renew"]:
@@ -177,16 +185,36 @@ def evaluate_current_certificate(
     return current, ""
 
 
+def _list_equivalent_csrs(csr: HostCsr, item: KeyItem) -> list[HostCsr]:
+    """Return the CSR and, if its names are derived, the one that an earlier release created from the same options."""
+    if item["subject_alt_name"]:
+        return [csr]
+    return [csr, replace(csr, content=server_names.restore_verbatim_names(csr.content))]
+
+
+def _find_parsing_problem(current: IssuedCertificate) -> str:
+    """Return why the library cannot read a certificate's names or chain, or "" if it can."""
+    try:
+        _subject, _alternative_names = current.names
+    except CertificateRefused as error:
+        return str(error)
+    return ""
+
+
+def _require_readable_dates(current: IssuedCertificate) -> None:
+    if not (current.description["not_before"] and current.description["not_after"]):
+        raise FileError(
+            "its validity period cannot be parsed, so it is not replaced. To get a new certificate, remove this one"
+        )
+
+
 def _require_leaf_first(current: IssuedCertificate, key_id: str) -> None:
     """Raise OptionError if a certificate file has the certificate of the key ``key_id``, but not in first place.
 
     ``current`` is the parsed file. A chain in the wrong order would otherwise be mistaken for another key's
     certificate, and be replaced.
     """
-    key_ids = []
-    for certificate in current.chain:
-        der = certificate.public_bytes(serialization.Encoding.DER)
-        key_ids.append(key_id_of_certificate(der))
+    key_ids = [part.key_id for part in current.parts]
     if key_id in key_ids[1:] and key_ids[0] != key_id:
         raise OptionError(
             f"the key's certificate is number {key_ids.index(key_id) + 1} in this file, which is not changed; move it "
@@ -218,12 +246,18 @@ def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
 def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> Iterator[str]:
     """Yield warnings about a key's current certificate, which is kept although it differs from the inventory.
 
-    One is for a certificate that another tool installed, if its names or extended key usages differ from the CSR. The
-    other is for a certificate from another CA than the configured one.
+    They concern a certificate that the library cannot parse; one that another tool installed, if its names or extended
+    key usages differ from the CSR; and one from another CA than the configured one.
     """
-    if inspection["foreign_key"]:
+    parsing_problem = _find_parsing_problem(current)
+    if parsing_problem:
+        yield (
+            f"{item['certificate']}: it is kept, but not compared with request, because {parsing_problem}. To replace "
+            f"it, run the playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+        )
+    elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
-        if differences:
+        if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item)):
             yield (
                 f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
                 f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it now: run the "

@@ -11,7 +11,8 @@
 4. it has an extended key usage that the key's usage does not allow, or lacks one that the CSR requests
    (for encryption keys, see _usage/usages.py);
 5. it is a CA certificate, and none was requested;
-6. its issuer has not signed it, where the issuer's certificate is known;
+6. its issuer has not signed it, where the issuer's certificate is known. An algorithm that the library cannot verify
+   causes a warning;
 7. the policy forbids it.
 
 Anything else may differ, because a CA has rules of its own. A warning names what the CA has changed or shortened.
@@ -19,7 +20,9 @@ Anything else may differ, because a CA has rules of its own. A warning names wha
 
 from __future__ import annotations
 
+import contextlib
 import datetime
+import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
@@ -31,8 +34,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem as pem_format
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import (
+    Verification,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content, list_alt_names
@@ -42,7 +48,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
 except ImportError as error:
     record_missing_library(error)
 
@@ -51,29 +56,39 @@ _CLOCK_SKEW = datetime.timedelta(minutes=5)
 
 @dataclass(frozen=True)
 class IssuedCertificate:
-    """A certificate and its chain.
+    """A certificate and its chain, as the collection's own parser reads them.
+
+    The library cryptography is stricter. Where it is needed, CertificateRefused is raised if it cannot parse them.
 
     Attributes:
         facts: The parsed facts of the certificate.
         description: The certificate as ``private_key_info`` describes it to users.
-        chain: The certificate, followed by its chain.
+        parts: The certificate, followed by its chain.
         unused_subjects: The subjects of other certificates in the same reply that are not part of the chain.
     """
 
     facts: CertificateFacts
     description: CertificateDescription
-    chain: tuple[x509.Certificate, ...] = field(repr=False)
+    parts: tuple[CertificateFacts, ...] = field(repr=False)
     unused_subjects: str = ""
+
+    @functools.cached_property
+    def chain(self) -> tuple[x509.Certificate, ...]:
+        """The certificate and its chain as the library's objects."""
+        with _refuse_unreadable():
+            return tuple(x509.load_der_x509_certificate(part.der) for part in self.parts)
 
     @property
     def pem(self) -> str:
         """The certificate and its chain as PEM."""
-        return "".join(certificate.public_bytes(serialization.Encoding.PEM).decode() for certificate in self.chain)
+        return b"".join(pem_format.write("CERTIFICATE", part.der) for part in self.parts).decode()
 
     @property
     def names(self) -> tuple[str, tuple[str, ...]]:
         """The certificate's subject and subject alternative names."""
-        return self.chain[0].subject.rfc4514_string(), list_alt_names(self.chain[0])
+        leaf = self.chain[0]
+        with _refuse_unreadable():
+            return leaf.subject.rfc4514_string(), list_alt_names(leaf)
 
     @property
     def validity(self) -> tuple[datetime.datetime, datetime.datetime]:
@@ -123,6 +138,23 @@ class Requirements:
         return self.allowed_bits or self.requested.key_usage
 
 
+@contextlib.contextmanager
+def _refuse_unreadable() -> Iterator[None]:
+    """Translate the library's errors for a certificate that it cannot parse to CertificateRefused."""
+    try:
+        yield
+    except (
+        ValueError,
+        TypeError,
+        UnsupportedAlgorithm,
+        x509.InvalidVersion,
+        x509.DuplicateExtension,
+        x509.UnsupportedGeneralNameType,
+    ) as error:
+        cause = describe.escape_for_display(str(error))
+        raise CertificateRefused(f"the library cryptography cannot parse it or its chain ({cause})") from error
+
+
 def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
     """Parse a certificate and its chain from PEM text.
 
@@ -138,9 +170,8 @@ def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
             raise FormatError("it contains a certificate request (CSR)")
 
         chain = ca_replies.build_path(parts, key_id) if key_id else parts
-        certificates = tuple(x509.load_der_x509_certificate(part.der) for part in chain)
         description = describe.describe_certificate(chain[0])
-        return IssuedCertificate(chain[0], description, certificates, ca_replies.format_unused_subjects(parts, chain))
+        return IssuedCertificate(chain[0], description, chain, ca_replies.format_unused_subjects(parts, chain))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise CertificateRefused(f"it is not a readable certificate: {error}") from error
 
@@ -166,12 +197,12 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
         excess_usages = _check_excess_usages(facts, terms, terms.usage)  # 3, 4
     if certificate.description["ca"] and not requested.certificate_authority:  # 5
         raise CertificateRefused("it is a CA certificate, which was not requested")
-    _verify_signatures(certificate, terms.issued_by)  # 6
+    unverified = _verify_signatures(certificate, terms.issued_by)  # 6
 
     differences = list(excess_usages)
     differences.extend(_list_content_differences(certificate, requested))
     differences.extend(_list_constraint_differences(certificate, terms, bool(excess_usages)))
-    warnings = []
+    warnings = [f"{path}: {text}" for text in unverified]
     if differences:
         warnings.append(f"{path}: the certificate differs from the CSR: {'; '.join(differences)}")
     if certificate.unused_subjects:
@@ -192,8 +223,10 @@ def _require_requested_purposes(facts: CertificateFacts, requested: Content) -> 
         return
     lacking = [oid for oid in requested.purposes if oid not in granted]
     if lacking:
+        names = _format_purposes(lacking)
         raise CertificateRefused(
-            f"it is for {_format_purposes(granted)}, and lacks the requested {_format_purposes(lacking)}"
+            f"it is for {_format_purposes(granted)}, and lacks the requested {names}. If the CA does not issue that, "
+            f"remove {names} from the key's request.extended_key_usage"
         )
 
 
@@ -299,25 +332,51 @@ def _validate_extended_key_usage(facts: CertificateFacts, requested: Content, us
         )
 
 
-def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) -> None:
-    """Raise CertificateRefused unless each certificate of the chain is signed by the one that follows it.
+def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) -> list[str]:
+    """Raise CertificateRefused unless each certificate in each path of the chain is signed by the next one.
 
     The first must also be signed by ``issued_by``, the issuing CA's PEM certificate, unless that is None.
+
+    Returns:
+        A warning for each signature that the library cannot verify.
     """
-    chain = certificate.chain
+    links = []
     if issued_by is not None:
-        issuer = read(issued_by).chain[0]
-        _require_signed_by(chain[0], issuer)
-    for subject, issuer in zip(chain, chain[1:]):
-        _require_signed_by(subject, issuer)
+        links.append((certificate.chain[0], read(issued_by).chain[0]))
+    by_der = {part.der: parsed for part, parsed in zip(certificate.parts, certificate.chain)}
+    for path in ca_replies.list_paths(certificate.parts, certificate.facts.key_id):
+        certificates = [by_der[part.der] for part in path]
+        links.extend(zip(certificates, certificates[1:]))
+
+    warnings = []
+    with _refuse_unreadable():
+        for subject, issuer in dict.fromkeys(links):
+            warnings += _check_signed_by(subject, issuer)
+    return warnings
 
 
-def _require_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> None:
-    """Raise CertificateRefused unless the certificate names this issuer and has its signature."""
-    if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
-        subject_name = describe.escape_for_display(certificate.subject.rfc4514_string())
-        issuer_name = describe.escape_for_display(issuer.subject.rfc4514_string())
-        raise CertificateRefused(f"the certificate of {subject_name} is not signed by {issuer_name}, its issuer")
+def _check_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> list[str]:
+    """Raise CertificateRefused unless the certificate has this issuer's name and signature; warn if that is unknown."""
+    outcome = Verification.INVALID
+    if certificate.issuer == issuer.subject:
+        outcome = certificate_signature.verify_issuer(certificate, issuer)
+    if outcome is Verification.VALID:
+        return []
+
+    subject_name = describe.escape_for_display(certificate.subject.rfc4514_string())
+    issuer_name = describe.escape_for_display(issuer.subject.rfc4514_string())
+    if outcome is Verification.UNSUPPORTED:
+        return [
+            f"the signature of {issuer_name} on the certificate of {subject_name} was not verified, because the "
+            f"library cryptography cannot verify this algorithm ({certificate.signature_algorithm_oid.dotted_string}). "
+            "Upgrade it on the controller, or check the chain with openssl verify"
+        ]
+    if outcome is Verification.WEAK_HASH:
+        raise CertificateRefused(
+            f"the certificate of {subject_name} is signed with SHA-1 or a weaker hash, which proves nothing; have "
+            f"{issuer_name} sign with SHA-256 or better"
+        )
+    raise CertificateRefused(f"the certificate of {subject_name} is not signed by {issuer_name}, its issuer")
 
 
 def _list_content_differences(certificate: IssuedCertificate, requested: Content) -> list[str]:

@@ -9,10 +9,8 @@ from __future__ import annotations
 import datetime
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
@@ -43,13 +41,8 @@ def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta) -> s
 
 
 def _find_chain_expiry(installed: issued.IssuedCertificate) -> datetime.datetime | None:
-    """Return the earliest expiry among the certificate's issuers."""
-    if len(installed.chain) == 1:
+    """Return when the longest-lived path of the certificate's issuers expires."""
+    if len(installed.parts) == 1:
         return None
-    parts = certificate_reading.parse(installed.pem.encode(), "the certificate file")
-    expiry_times = []
-    for issuer in ca_replies.build_path(parts, installed.facts.key_id)[1:]:
-        not_after = describe.describe_certificate(issuer)["not_after"]
-        if not_after:
-            expiry_times.append(times.parse(not_after))
-    return min(expiry_times, default=None)
+    expiry = ca_replies.find_chain_expiry(installed.parts)
+    return times.parse(expiry) if expiry else None

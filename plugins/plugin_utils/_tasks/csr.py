@@ -11,7 +11,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
@@ -46,9 +46,24 @@ def run(
 
     only_predicts = task.check_mode and task.vault is None
     if predicted and (only_predicts or _is_prediction_final(predicted)):
-        return add_warnings(predicted.raw, warnings)
+        return add_warnings(predicted.raw, warnings + _warn_of_names(task.params["keys"]))
     reply = _write_csrs(task, confirmed)  # 2
-    return add_warnings(reply.raw, warnings)
+    return add_warnings(reply.raw, warnings + _warn_of_names(task.params["keys"]))
+
+
+def _warn_of_names(items: Sequence[protocol.KeyItem]) -> list[str]:
+    """Return warnings about servers whose alternative names omit their common name. The host has checked the syntax."""
+    named_items = [item for item in items if item["subject"] and item["subject_alt_name"]]
+    if not named_items:
+        return []
+
+    # Not at the top: loading X.509 support takes about 50 ms.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import server_names
+
+    warnings = []
+    for item in named_items:
+        warnings += server_names.warn_of_omitted_common_names(item)
+    return warnings
 
 
 def _is_prediction_final(predicted: HostReply[None, protocol.Row]) -> bool:

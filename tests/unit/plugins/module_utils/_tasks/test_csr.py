@@ -519,7 +519,11 @@ def test_whose_statement_counts(host: Host) -> None:
 @pytest.mark.parametrize(
     ("subject", "purpose", "derived"),
     [
-        ("CN=WWW.EXAMPLE.COM", "serverAuth", ["DNS:WWW.EXAMPLE.COM"]),
+        ("CN=WWW.EXAMPLE.COM.", "serverAuth", ["DNS:www.example.com"]),
+        ("CN=*.B\u00dcCHER.example", "serverAuth", ["DNS:*.xn--bcher-kva.example"]),
+        ("CN=fa\u00df.example", "serverAuth", ["DNS:xn--fa-hia.example"]),
+        ("CN=B\u00fccher Inc. Web", "serverAuth", []),
+        ("CN=[2001:db8::1]", "serverAuth", ["IP:2001:db8::1"]),
         ("CN=192.0.2.1", "serverAuth", ["IP:192.0.2.1"]),
         ("CN=2001:DB8::1", "serverAuth", ["IP:2001:db8::1"]),
         ("CN=www.example.com,emailAddress=a@example.com", "serverAuth", ["DNS:www.example.com"]),

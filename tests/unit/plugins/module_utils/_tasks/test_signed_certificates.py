@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import ssl
+import subprocess
 import time
 from pathlib import Path
 
@@ -265,3 +266,46 @@ def test_a_key_under_ansible_vault_is_named_as_such(tmp_path: Path) -> None:
     made.key.write_text("$ANSIBLE_VAULT;1.1;AES256\n" + "36" * 40 + "\n")
     with pytest.raises(KeyopsError, match="Ansible Vault"):
         sign(made, authorities.create_csr(tmp_path, "web", *SERVER))
+
+
+@pytest.mark.parametrize("on_token", [False, True])
+@pytest.mark.parametrize(("curve", "algorithm"), [("P-384", "ecdsa-with-SHA384"), ("P-521", "ecdsa-with-SHA512")])
+def test_the_hash_matches_the_curve(curve: str, algorithm: str, on_token: bool, tmp_path: Path) -> None:
+    made = CaFiles(tmp_path)
+    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", made.key)
+    story.openssl("req", "-x509", "-key", made.key, "-subj", "/CN=CA", "-addext", SUB_CA[0], "-out", made.certificate)
+    asked = authorities.create_csr(tmp_path, "web", *SERVER)
+    if on_token:
+        token = story.Agent("ca", tmp_path)
+        for kind in ("encryption", "signing", "wrapping"):
+            (tmp_path / f"{kind}.key").write_bytes(made.key.read_bytes())
+        token.take_card()
+        key = {"key": token.card.uri("card", object="signing"), "key_pin": token.card.pins["pin"]}
+        options = {"key_passphrase": None, "days": 7, "records": None, "crl_days": 30, "crl_url": None}
+        done = token.card.call(
+            "signed_certificates", **key, **options, certificate=str(made.certificate), requests=[asked]
+        )
+        (row,) = done["results"]
+    else:
+        (row,) = sign(made, asked)
+
+    (crl,) = map(str, tmp_path.glob("ca-records/*/crl.pem"))
+    assert "OK" in verify_with_openssl(made.certificate, row["issued"], "-crl_check", "-CRLfile", crl)
+    assert algorithm in story.openssl("x509", "-noout", "-text", stdin=row["issued"].encode()).decode()
+    assert algorithm in story.openssl("crl", "-noout", "-text", "-in", crl).decode()
+
+
+def test_an_empty_subject_needs_critical_names_as_in_java(root: CaFiles, tmp_path: Path) -> None:
+    def java_reads(issued: str) -> bool:
+        done = subprocess.run(["keytool", "-printcert"], input=issued.encode(), capture_output=True, check=False)
+        return done.returncode == 0
+
+    for extensions in (SERVER[:2], SERVER):
+        asked = authorities.create_csr(tmp_path, "web", *extensions, subject="/")
+        with pytest.raises(IssuerRefused, match="empty subject"):
+            sign(root, asked)
+    assert not java_reads(authorities.signed_by_openssl(root, asked))
+    critical = "subjectAltName=critical,DNS:web.example.com"
+    assert java_reads(
+        sign(root, authorities.create_csr(tmp_path, "web", *SERVER[:2], critical, subject="/"))[0]["issued"]
+    )

@@ -39,7 +39,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_checks, issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
+    AuthorityIssuer,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -469,7 +472,7 @@ def test_a_key_that_needs_no_certificate_passes_no_check(case: Certified) -> Non
 
 def test_an_issuer_is_checked_once_per_usage(case: Certified, monkeypatch: pytest.MonkeyPatch) -> None:
     checked = []
-    monkeypatch.setattr(issuer_checks, "check_issuer", lambda _issuer, usage, *_more: checked.append(usage))
+    monkeypatch.setattr(AuthorityIssuer, "check", lambda _issuer, context: checked.append(context.usage))
     issuer, folder = file_issuer(case.made), case.host.folder
     (folder / "copy.csr").write_text((folder / "tls.csr").read_text())
     copy = case.item("tls", issuer=issuer, path=str(folder / "copy.csr"), certificate=str(folder / "copy.pem"))

@@ -324,3 +324,10 @@ def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path):
     assert "PKCS#8" in warnings["code.key"] and "hard links" in warnings["linked.key"]
     assert all(word in warnings["store.p12"] for word in ("0644", "mode", "group", "refuses"))
     assert adopt(etc)["warnings"] == result["warnings"]
+
+
+def test_client_auth_in_a_server_certificate_gets_a_comment(etc, ca):
+    issue(etc / "www", "keyUsage=critical,digitalSignature", "extendedKeyUsage=serverAuth,clientAuth", issuer=ca)
+    result = adopt(etc)
+    assert read_items(result)[0]["request"]["extended_key_usage"] == ["serverAuth", "clientAuth"]
+    assert "# public CAs no longer issue clientAuth; remove it" in Path(result["file"]).read_text()

@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Compare a server's common name with its subject alternative names, which are all that clients check (RFC 9525)."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, csr_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+_SERVER_AUTH = usages.EXTENDED_KEY_USAGES["serverAuth"]
+
+
+def warn_of_omitted_common_names(item: KeyItem) -> list[str]:
+    """Return a warning for each host name in a server's subject that its option ``subject_alt_name`` does not cover."""
+    is_server = not {"serverAuth", _SERVER_AUTH}.isdisjoint(item["extended_key_usage"])
+    if not is_server or not item["subject_alt_name"] or item["certificate_authority"]:
+        return []
+
+    subject, alt_names = csr_profiles.parse_names(item)
+    warnings = []
+    for common_name in _list_common_names(subject):
+        name = csr_profiles.derive_host_name(common_name)
+        if name and not _is_covered(name, alt_names):
+            warnings.append(
+                f"{item['path']}: subject_alt_name omits the common name {common_name}. Clients ignore the common "
+                f"name, so add {name} if they connect to it; otherwise use one of the listed names in subject"
+            )
+    return warnings
+
+
+def _is_covered(name: str, alt_names: Sequence[str]) -> bool:
+    """Return whether a name such as ``DNS:a.example.com`` is among the alternative names, or matches a wildcard."""
+    listed = {alt_name.lower() for alt_name in alt_names}
+    wildcard = re.sub(r"^DNS:[^.]+", "DNS:*", name)
+    return name.lower() in listed or wildcard.lower() in listed
+
+
+def restore_verbatim_names(content: Content) -> Content:
+    """Return a server's CSR content as release 1.0.0 derived it, which copied common names without normalizing them.
+
+    Content whose alternative names are not the derived ones is returned unchanged.
+    """
+    common_names = _list_common_names(content.subject)
+    derived = {csr_profiles.derive_host_name(name) for name in common_names} - {None}
+    if _SERVER_AUTH not in content.purposes or derived != set(content.alt_names):
+        return content
+    verbatim = [_copy_host_name(name) for name in common_names]
+    return replace(content, alt_names=tuple(sorted(set(filter(None, verbatim)))))
+
+
+def _copy_host_name(common_name: str) -> str | None:
+    try:
+        return f"IP:{ipaddress.ip_address(common_name.partition('%')[0])}"
+    except ValueError:
+        if alternative_names.DNS_NAME.fullmatch(common_name) and re.search(r"\.[^.]*[A-Za-z]", common_name):
+            return f"DNS:{common_name}"
+        return None
+
+
+def _list_common_names(subject: x509.Name) -> list[str]:
+    return [str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)]
