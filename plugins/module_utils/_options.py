@@ -21,7 +21,7 @@ VAULT = {
             "namespace": {"type": "str"},
             "ca_cert": {"type": "path"},
             "validate_certs": {"type": "bool", "default": True},
-            "auth_method": {"type": "str", "choices": ["token", "approle", "cert", "jwt"], "default": "token"},
+            "auth_method": {"type": "str", "choices": ["token", "approle", "cert", "jwt", "none"], "default": "token"},
             "auth_mount": {"type": "str"},
             "token": {"type": "str", "no_log": True},
             "role": {"type": "str"},
@@ -56,6 +56,8 @@ ACME: ArgumentSpec = {
             "eab_hmac_key": {"type": "str", "no_log": True},
             "webroot": {"type": "str"},
             "dns_tasks": {"type": "str"},
+            "profile": {"type": "str"},
+            "preferred_chain": {"type": "str"},
             "timeout": {"type": "int", "default": 120},
         },
     }

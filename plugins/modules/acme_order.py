@@ -14,6 +14,8 @@ description:
   - Runs on the controller only. Creates the account if the server has none for the key.
   - Publish the challenges that it returns, and then run M(keyops.lifecycle.acme_certificates). The role
     P(keyops.lifecycle.certify#role) does all this for an C(issuer) with C(acme).
+  - If the server asks for a longer delay than O(acme.timeout), the controller stores it, and orders for the same names
+    fail until it has passed.
 options:
   orders:
     description: One item for each certificate.

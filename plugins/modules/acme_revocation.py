@@ -21,7 +21,7 @@ options:
     elements: str
     required: true
   reason:
-    description: The revocation reason.
+    description: The revocation reason. If the server refuses it, the request is repeated without one, with a warning.
     type: str
     choices: [keyCompromise, cessationOfOperation]
     required: true
@@ -63,6 +63,8 @@ results:
       description:
         - V(revoked) includes certificates that were already revoked; in check mode, those that would be submitted.
         - V(unknown) means that this server did not issue the certificate, or that this account may not revoke it.
+        - OpenBao, HashiCorp Vault and step-ca answer with an internal error for another CA's certificate, which is
+          V(failed).
       type: str
       choices: [revoked, unknown, failed]
       returned: always

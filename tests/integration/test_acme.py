@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import josepy
 import pytest
 import requests
 import story
@@ -19,13 +20,19 @@ import yaml
 from authorities import create_csr, verify_with_openssl
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from local_play import Controller, parse_changed_counts
 from outside import key_id
 from pebble import Pebble, start_pebble
 from scripted_acme import run_module, start_scripted_server
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    IssuerContext,
+)
 
 PAGE = Path(__file__).parents[2] / "docs/reference/acme.md"
 
@@ -40,16 +47,6 @@ def describe_key(folder: Path, name: str, *names: str) -> dict:
     asked = {"path": str(folder / f"{name}.csr"), "subject": f"CN={names[0]}", "extended_key_usage": ["serverAuth"]}
     key = {"key": str(folder / f"{name}.key"), "usage": "authentication", "algorithm": "ec-p256"}
     return {**key, "request": {**asked, "subject_alt_name": [f"DNS:{each}" for each in names]}}
-
-
-def write_dns_tasks(folder: Path, pebble: Pebble) -> str:
-    url = f"{pebble.dns_url}/{{{{ 'set' if keyops_dns_challenge.state == 'present' else 'clear' }}}}-txt"
-    body = {"host": "{{ item.name }}.", "value": "{{ item.value }}"}
-    options = {"url": url, "method": "POST", "body": body, "body_format": "json", "use_proxy": False}
-    (folder / "dns.yml").write_text(
-        json.dumps([{"ansible.builtin.uri": options, "loop": "{{ keyops_dns_challenge.records }}"}])
-    )
-    return str(folder / "dns.yml")
 
 
 def identify(path: Path) -> str:
@@ -69,7 +66,7 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
         front.answers["/dir"] = [(200, {**directory, "renewalInfo": f"{front.url}/ari"}, {})]
         trusted = tmp_path / "trusted.pem"
         trusted.write_text(Path(front.ca_cert).read_text() + Path(pebble.settings["ca_cert"]).read_text())
-        own = {"directory": f"{front.url}/dir", "ca_cert": str(trusted), "dns_tasks": write_dns_tasks(tmp_path, pebble)}
+        own = {"directory": f"{front.url}/dir", "ca_cert": str(trusted), "dns_tasks": pebble.dns.write_tasks(tmp_path)}
         keys = [describe_key(tmp_path, name, f"{name}.example.com") for name in ("kept", "later", "unknown")]
         keys[0]["reuse_key"] = True
         keys.append(describe_key(tmp_path, "wild", "wild.example.com", "*.wild.example.com"))
@@ -116,7 +113,7 @@ def test_a_failure_keeps_the_other_certificates_and_leaves_no_challenge(pebble: 
     keys[0]["issuer"] = {"acme": {**pebble.settings, "webroot": str(tmp_path / "www")}}
     keys[1]["issuer"] = {"acme": {**pebble.settings, "webroot": str(tmp_path / "wwww")}}
     keys[2]["request"]["subject_alt_name"].append("email:bad@example.org")
-    issuer = {"acme": {**pebble.settings, "dns_tasks": write_dns_tasks(tmp_path, pebble)}}
+    issuer = {"acme": {**pebble.settings, "dns_tasks": pebble.dns.write_tasks(tmp_path)}}
     variables = {"keyops_keys": keys, "keyops_issuer": issuer, "keyops_state_dir": str(tmp_path / "state")}
     failed = Controller(tmp_path).start_playbook(host, "provision", variables)
     assert failed.process.wait(600) == 2, failed.text()
@@ -131,7 +128,7 @@ def issue(pebble: Pebble, settings: dict, *csrs: str) -> list[str]:
     """All CSRs get the first one's order, as from a server that reuses pending orders."""
     (order,) = run_module("acme_order", acme=settings, orders=[{"request": csrs[0]}])["results"]
     for record in order["challenges"]:
-        pebble.change_dns("set-txt", host=f"{record['name']}.", value=record["value"])
+        pebble.dns.add_txt(record["name"], record["value"])
     result = run_module("acme_certificates", acme=settings, orders=[{**order, "request": csr} for csr in csrs])
     assert not result.get("failed"), result
     return [row["issued"] for row in result["results"]]
@@ -170,6 +167,62 @@ def test_only_its_own_certificates_are_revoked(pebble: Pebble, tmp_path: Path) -
     assert revoke(issued, check_mode=True) == ("revoked", True)
     assert pebble.read_revocation(issued) is None
     assert [revoke(issued), revoke(issued), revoke(twin)] == [("revoked", True), ("revoked", False), ("unknown", False)]
+
+
+def issue_directly(settings: dict, *csrs: str) -> dict:
+    """Issue as the role provision does, for a host that must not be called."""
+    issuer = registry.load({"acme": settings})
+    issuer.validate("/a.key")
+    issuer.check(CheckContext("authentication", None, "/"))
+    context = IssuerContext(None, "/", lambda *_: pytest.fail("a challenge was published"))
+    return issuer.issue([{"request": csr, "replaces": None} for csr in csrs], context)
+
+
+def test_only_a_pending_challenge_needs_a_challenge_type(pebble: Pebble, tmp_path: Path) -> None:
+    known = create_csr(tmp_path, "known", "subjectAltName=DNS:*.known.example.com")
+    new = create_csr(tmp_path, "new", "subjectAltName=DNS:new.example.com")
+    issue(pebble, {**pebble.settings, "dns_tasks": "/dns.yml"}, known)
+
+    refused, issued = issue_directly(pebble.settings, new, known)["results"]
+
+    assert "acme.webroot, acme.dns_tasks: the CA has not authorized new.example.com" in refused["error"]
+    assert "stdin: OK" in verify_with_openssl(pebble.root, issued["issued"])
+    alone = issue_directly(pebble.settings, new)
+    assert alone["error_class"] == OptionError.__name__ and alone["results"] == [refused]
+
+
+def test_the_preferred_chain(pebble: Pebble, tmp_path: Path) -> None:
+    csr = create_csr(tmp_path, "a", "subjectAltName=DNS:chain.example.com")
+    issue(pebble, {**pebble.settings, "dns_tasks": "/dns.yml"}, csr)
+    alternate = tmp_path / "alternate.pem"
+    alternate.write_text(pebble.read_root(1))
+    name = x509.load_pem_x509_certificate(alternate.read_bytes()).subject.rfc4514_string().removeprefix("CN=")
+
+    chosen = issue_directly({**pebble.settings, "preferred_chain": name}, csr)
+    assert "stdin: OK" in verify_with_openssl(alternate, chosen["results"][0]["issued"]) and "warnings" not in chosen
+
+    default = issue_directly({**pebble.settings, "preferred_chain": "No Such Root"}, csr)
+    assert "stdin: OK" in verify_with_openssl(pebble.root, default["results"][0]["issued"])
+    (warning,) = default["warnings"]
+    assert "no chain to 'No Such Root'" in warning and name in warning
+
+
+@pytest.mark.parametrize("key_type", ["RSA", "EC"])
+def test_the_account_key_of_certbot(pebble: Pebble, tmp_path: Path, key_type: str) -> None:
+    """The JWK is written with josepy, as certbot does. It must reach the account that the same key has as PEM."""
+    key = rsa.generate_private_key(65537, 2048) if key_type == "RSA" else ec.generate_private_key(ec.SECP384R1())
+    pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    (tmp_path / "account.key").write_bytes(pem)
+    (tmp_path / "private_key.json").write_text(josepy.JWK.load(pem).json_dumps())
+    csr = create_csr(tmp_path, "a", "subjectAltName=DNS:certbot.example.com")
+    (earlier,) = issue(
+        pebble, {**pebble.settings, "account_key": str(tmp_path / "account.key"), "dns_tasks": "/dns.yml"}, csr
+    )
+
+    settings = {**pebble.settings, "account_key": str(tmp_path / "private_key.json")}
+    assert issue_directly(settings, csr)["results"][0]["issued"]
+    run_module("acme_revocation", acme=settings, certificates=[earlier], reason="keyCompromise")
+    assert pebble.read_revocation(earlier) == 1
 
 
 def test_the_issuers_of_the_page_are_issuers() -> None:

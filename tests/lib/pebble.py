@@ -27,19 +27,44 @@ EC_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
 
 @dataclass(frozen=True)
+class DnsServer:
+    """A running DNS server at ``address``, with a management interface at ``url``."""
+
+    address: str
+    url: str
+
+    def change(self, command: str, **values: object) -> None:
+        """Send a command, such as ``add-a``, to the management interface."""
+        _send("POST", f"{self.url}/{command}", json=values)
+
+    def add_txt(self, name: str, value: str) -> None:
+        """Add a TXT record."""
+        self.change("set-txt", host=f"{name}.", value=value)
+
+    def write_tasks(self, folder: Path) -> str:
+        """Write a task file for the option ``dns_tasks``, and return its path."""
+        url = f"{self.url}/{{{{ 'set' if keyops_dns_challenge.state == 'present' else 'clear' }}}}-txt"
+        body = {"host": "{{ item.name }}.", "value": "{{ item.value }}"}
+        options = {"url": url, "method": "POST", "body": body, "body_format": "json", "use_proxy": False}
+        task = {"ansible.builtin.uri": options, "loop": "{{ keyops_dns_challenge.records }}"}
+        (folder / "dns.yml").write_text(json.dumps([task]))
+        return str(folder / "dns.yml")
+
+
+@dataclass(frozen=True)
 class Pebble:
     """A running ACME server.
 
     Attributes:
         folder: The directory with its configuration, certificates and logs.
         settings: The value for ``issuer: {acme: ...}``, without ``webroot`` and ``dns_tasks``.
-        dns_url: The management interface of its DNS server, which offers ``/set-txt`` and ``/clear-txt``.
+        dns: The only DNS server that it asks.
     """
 
     folder: Path
     settings: dict
     management_url: str
-    dns_url: str
+    dns: DnsServer
 
     @property
     def root(self) -> Path:
@@ -57,11 +82,11 @@ class Pebble:
 
     def add_name(self, name: str, address: str) -> None:
         """Add an A record to the DNS server."""
-        self.change_dns("add-a", host=f"{name}.", addresses=[address])
+        self.dns.change("add-a", host=f"{name}.", addresses=[address])
 
-    def change_dns(self, command: str, **values: object) -> None:
-        """Send a command to the DNS server's management interface."""
-        _send("POST", f"{self.dns_url}/{command}", json=values)
+    def read_root(self, number: int) -> str:
+        """Return the root certificate of the default chain (0) or of the alternate chain (1), in PEM."""
+        return _send("GET", f"{self.management_url}/roots/{number}", verify=self.settings["ca_cert"]).text
 
     def read_revocation(self, certificate: str) -> int | None:
         """Return the revocation reason code of a PEM certificate, or None if it is not revoked."""
@@ -110,6 +135,17 @@ def _run_server(command: list[str], log: Path, port: int, **environment: str) ->
 
 
 @contextlib.contextmanager
+def start_dns_server(folder: Path) -> Iterator[DnsServer]:
+    """Run pebble's DNS server, which knows no names at first, with its log ``dns.log`` in ``folder``."""
+    prerequisites.require("pebble")
+    port, management = free_ports(2)
+    disabled = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]
+    command = ["pebble-challtestsrv", f"-dns01=127.0.0.1:{port}", f"-management=127.0.0.1:{management}", *disabled]
+    with _run_server(command, folder / "dns.log", management):
+        yield DnsServer(f"127.0.0.1:{port}", f"http://127.0.0.1:{management}")
+
+
+@contextlib.contextmanager
 def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
     """Run the ACME test server Pebble with its files in ``folder``, and yield its URLs and client settings.
 
@@ -123,7 +159,7 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
         "private_key", keys=[{"key": str(folder / "account.key"), "usage": "authentication", "algorithm": "ec-p256"}]
     )
 
-    port, management, dns, dns_management = free_ports(4)
+    port, management = free_ports(2)
     settings = {
         "directory": f"https://127.0.0.1:{port}/dir",
         "ca_cert": str(folder / "tls.pem"),
@@ -145,19 +181,18 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
     }
     (folder / "pebble.json").write_text(json.dumps({"pebble": config}))
 
-    disabled = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]
-    resolver = ["pebble-challtestsrv", f"-dns01=127.0.0.1:{dns}", f"-management=127.0.0.1:{dns_management}", *disabled]
-    server = ["pebble", "-strict", f"-config={folder / 'pebble.json'}", f"-dnsserver=127.0.0.1:{dns}"]
+    server = ["pebble", "-strict", f"-config={folder / 'pebble.json'}"]
     behaviour = {
         "PEBBLE_VA_NOSLEEP": "1",
+        "PEBBLE_ALTERNATE_ROOTS": "1",
         "PEBBLE_WFE_NONCEREJECT": "30",
         "PEBBLE_AUTHZREUSE": "100" if reuses_authorizations else "0",
     }
     with (
-        _run_server(resolver, folder / "dns.log", dns_management),
-        _run_server(server, folder / "pebble.log", port, **behaviour),
+        start_dns_server(folder) as dns,
+        _run_server([*server, f"-dnsserver={dns.address}"], folder / "pebble.log", port, **behaviour),
     ):
         wait(lambda: _is_listening(management), "pebble's management interface does not start")
-        pebble = Pebble(folder, settings, f"https://127.0.0.1:{management}", f"http://127.0.0.1:{dns_management}")
-        pebble.root.write_text(_send("GET", f"{pebble.management_url}/roots/0", verify=settings["ca_cert"]).text)
+        pebble = Pebble(folder, settings, f"https://127.0.0.1:{management}", dns)
+        pebble.root.write_text(pebble.read_root(0))
         yield pebble

@@ -36,6 +36,7 @@ class Script:
 
     Attributes:
         answers: The responses ``(status, body, headers)`` for each path, in order. The last one is repeated.
+            A body is sent as JSON, unless it is bytes.
         seen: The path and JWS payload of each HTTP request.
     """
 
@@ -63,7 +64,9 @@ class _Handler(BaseHTTPRequestHandler):
         if len(answers) > 1:
             answers.pop(0)
 
-        content = b"" if self.command == "HEAD" else json.dumps(body).encode()
+        content = body if isinstance(body, bytes) else json.dumps(body).encode()
+        if self.command == "HEAD":
+            content = b""
         self.send_response(status)
         for name, value in {"Replay-Nonce": "bm9uY2U", "Content-Length": len(content), **headers}.items():
             self.send_header(name, str(value))

@@ -173,6 +173,7 @@ SAFE = {
     },
     "plugin_utils/_ansible/job_statistics.py": {"Statistics.write": OWN_NAME},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
+    "plugin_utils/_certificates/acme/order_delays.py": {"OrderDelays.store": STATE, "_remove_old_files": STATE},
     "plugin_utils/_approvals/request_files.py": {"write_requests": OWN_NAME},
     "plugin_utils/_archive/import_report.py": {"Report.finish": OWN_FORMAT},
     "plugin_utils/_copies/vault_copy.py": {

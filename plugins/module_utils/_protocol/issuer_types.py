@@ -21,6 +21,8 @@ class AcmeSettings(TypedDict):
     eab_hmac_key: str | None
     webroot: str | None
     dns_tasks: str | None
+    profile: str | None
+    preferred_chain: str | None
     timeout: int
 
 

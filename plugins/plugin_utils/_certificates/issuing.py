@@ -49,7 +49,6 @@ def submit(
 
     replies = []
     for row in rows:
-        # If no ACME order was created, the rows are those of acme_order, which have no such member.
         issued = row.get("issued")
         if issued:
             replies.append(IssuerReply(issued, row.get("issued_by")))

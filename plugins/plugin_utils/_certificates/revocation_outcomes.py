@@ -17,7 +17,6 @@ from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
-    IssuerUnavailable,
     KeyopsError,
     NotRevoked,
     VaultUnavailable,
@@ -55,7 +54,8 @@ def read_leaf(text: str) -> bytes:
 def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate], Outcome]) -> TaskResult:
     """Call ``revoke`` for each PEM certificate, and return an Ansible module result that lists each outcome.
 
-    One failure does not stop the other revocations, unless the server is unavailable.
+    One failure does not stop the other revocations, unless a vault server is unavailable. An ACME connection detects
+    an outage itself.
     """
     ders = [read_leaf(text) for text in certificates]
     rows = []
@@ -68,7 +68,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
             outcome = _revoke_one(der, revoke)
         except KeyopsError as error:
             outcome = Outcome("failed", problem=str(error))
-            if isinstance(error, (IssuerUnavailable, VaultUnavailable)):
+            if isinstance(error, VaultUnavailable):
                 outage = outcome
         rows.append(_build_row(der, outcome))
 

@@ -4,8 +4,7 @@
 
 """Register an ACME account and sign HTTP requests with its key (RFC 8555 sections 6 and 7.3).
 
-The account key signs on the controller and is only read here; a key that is meant to decrypt is refused. No message
-quotes the key, its passphrase or the HMAC key of the external account binding.
+No message quotes the HMAC key of the external account binding.
 """
 
 from __future__ import annotations
@@ -14,20 +13,17 @@ import base64
 import contextlib
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
-    IssuerRefused,
-    KeyNotFound,
+    KeyopsError,
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_account_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
     LIBRARY_MISSING,
     AcmeConnection,
@@ -40,7 +36,8 @@ try:
 except ImportError:
     josepy = None
 
-_JWS_ALGORITHMS_BY_CURVE = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "ES512"}
+MIN_POLL_DELAY = 0.25
+_MAX_POLL_DELAY = 5.0
 _BASE64URL = re.compile(r"(?:[A-Za-z0-9_-]{4})*(?:[A-Za-z0-9_-]{2,4})")
 #: A server behind a load balancer may reject several nonces in a row.
 _NONCE_ATTEMPTS = 30
@@ -68,29 +65,6 @@ def open_account(settings: AcmeSettings) -> Iterator[Account]:
         yield Account(server, settings)
 
 
-def _read_account_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
-    """Read an ACME account key file, and return it as a JWK together with its JWS signature algorithm."""
-    if is_token(path) or "pkcs11:" in path:
-        raise OptionError("acme.account_key: keys on tokens are unsupported; name a key file on the controller")
-    facts = key_files.read_facts(path, passphrase)
-    if facts is None:
-        raise KeyNotFound(
-            f"acme.account_key: there is no key at {path} on the controller; restore it, or generate one with "
-            "private_key (docs/reference/acme.md)"
-        )
-    if facts.bound_usage in NONSIGNING:
-        raise OptionError(f"acme.account_key: {path} is a decryption key; generate one with usage: authentication")
-
-    key = key_files.read_private_key(path, passphrase, "acme.account_key")
-    if facts.algorithm in _JWS_ALGORITHMS_BY_CURVE:
-        return josepy.JWKEC(key=key), getattr(josepy, _JWS_ALGORITHMS_BY_CURVE[facts.algorithm])
-    if facts.algorithm.startswith("rsa-"):
-        return josepy.JWKRSA(key=key), josepy.RS256
-    raise OptionError(
-        f"acme.account_key: {facts.algorithm} is unsupported; use RSA or {', '.join(_JWS_ALGORITHMS_BY_CURVE)}"
-    )
-
-
 class Account:
     """An account at one ACME server, which signs the HTTP requests to it."""
 
@@ -98,7 +72,7 @@ class Account:
         """Read the ACME account key that ``settings`` names, without contacting the server."""
         self.server = server
         self._settings = settings
-        self._key, self._algorithm = _read_account_key(settings["account_key"], settings["account_key_passphrase"])
+        self._key, self._algorithm = acme_account_key.read(settings["account_key"], settings["account_key_passphrase"])
         self._url: str | None = None
         self._nonce = ""
 
@@ -108,12 +82,27 @@ class Account:
         return encode_base64url(self._key.thumbprint())
 
     def find(self) -> bool:
-        """Look up the ACME account of the key, and return whether it exists. Later HTTP requests use its URL."""
-        if self._url is None:
-            response = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
-            if response.error_type != "accountDoesNotExist":
-                self._store_account_url(response)
-        return self._url is not None
+        """Look up the ACME account of the key, and return whether it exists. Later HTTP requests use its URL.
+
+        HARICA and ZeroSSL have refused a look-up without the binding or the contact. But step-ca refuses one with a
+        contact, and a binding may be valid only once. So a refused look-up is repeated without them.
+        """
+        if self._url is not None:
+            return True
+
+        details = self._build_details()
+        payloads = [{"onlyReturnExisting": True, **details}]
+        if details:
+            payloads.append({"onlyReturnExisting": True})
+        refusals = []
+        for payload in payloads:
+            response = self.post(self.server.directory.get("newAccount"), payload)
+            if response.error_type == "accountDoesNotExist":
+                return False
+            if self._store_account_url(response):
+                return True
+            refusals.append(response)
+        raise self._build_account_error(refusals)
 
     def register(self) -> None:
         """Create the ACME account unless it exists.
@@ -123,37 +112,69 @@ class Account:
         if self.find():
             return
 
-        directory = self.server.directory
+        metadata = self.server.metadata
         settings = self._settings
-        meta = directory.get("meta")
-        if not isinstance(meta, Mapping):
-            meta = {}
-        if meta.get("termsOfService") and not settings["terms_agreed"]:
-            terms = escape_controls(str(meta["termsOfService"])[:200])
+        if metadata.get("termsOfService") and not settings["terms_agreed"]:
+            terms = escape_controls(str(metadata["termsOfService"])[:200])
             raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
-        if meta.get("externalAccountRequired") and not settings["eab_key_id"]:
+        if metadata.get("externalAccountRequired") and not settings["eab_key_id"]:
             raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")
 
-        payload: dict[str, object] = {}
+        payload = self._build_details()
         if settings["terms_agreed"]:
-            payload["termsOfServiceAgreed"] = settings["terms_agreed"]
+            payload["termsOfServiceAgreed"] = True
+        response = self.post(self.server.directory.get("newAccount"), payload)
+        if not self._store_account_url(response):
+            raise self._build_account_error([response])
+
+    def _build_details(self) -> dict[str, object]:
+        """Return the members of a newAccount message for the contact and the external account binding, if any."""
+        settings = self._settings
+        details: dict[str, object] = {}
         if settings["contact"]:
-            payload["contact"] = settings["contact"]
+            details["contact"] = settings["contact"]
         if settings["eab_key_id"] and settings["eab_hmac_key"]:
-            payload["externalAccountBinding"] = messages.ExternalAccountBinding.from_data(
+            directory = {"newAccount": self.server.directory.get("newAccount")}
+            details["externalAccountBinding"] = messages.ExternalAccountBinding.from_data(
                 self._key.public_key(), settings["eab_key_id"], settings["eab_hmac_key"].rstrip("="), directory
             )
-        response = self.post(directory.get("newAccount"), payload)
-        self._store_account_url(response)
+        return details
 
-    def _store_account_url(self, response: AcmeResponse) -> None:
-        """Store the account URL from a newAccount response, or raise IssuerRefused."""
-        if not response.ok or not response.headers.get("Location"):
-            raise IssuerRefused(
-                f"{self.server.url} refuses the account ({response.problem}); check acme.account_key, acme.contact and "
-                "the external account binding"
-            )
-        self._url = response.headers["Location"]
+    def _store_account_url(self, response: AcmeResponse) -> bool:
+        """Store the account URL from a newAccount response, and return whether it has one."""
+        if response.ok and response.headers.get("Location"):
+            self._url = response.headers["Location"]
+        return self._url is not None
+
+    def _build_account_error(self, refusals: list[AcmeResponse]) -> KeyopsError:
+        problems = dict.fromkeys(response.problem for response in refusals)
+        return refusals[0].error_class(
+            f"{self.server.url} refuses the account ({'; then '.join(problems)}); check acme.account_key, acme.contact "
+            "and the external account binding"
+        )
+
+    def fetch(self, url: Any, description: str) -> Mapping[str, Any]:
+        """Fetch the ACME order or authorization at ``url``. An error names it as ``description``."""
+        response = self.post(url)
+        response.require_success(description)
+        return response.body
+
+    def poll(self, url: str, description: str, describe_wait: Callable[[Mapping[str, Any]], str]) -> Mapping[str, Any]:
+        """Fetch an ACME order or authorization until it needs no more waiting, and return it.
+
+        Args:
+            description: Its name in an error.
+            describe_wait: Returns what is still awaited, for the message of a timeout, or "" if nothing is.
+        """
+        delay = MIN_POLL_DELAY
+        while True:
+            response = self.post(url)
+            response.require_success(description)
+            awaited = describe_wait(response.body)
+            if not awaited:
+                return response.body
+            self.server.wait_to_poll(response, delay, awaited)
+            delay = min(2 * delay, _MAX_POLL_DELAY)
 
     def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
         """Send a signed POST, retrying bad nonces and temporary failures. Without a payload, it is a POST-as-GET."""

@@ -5,8 +5,10 @@
 """Send HTTPS requests to an ACME server (RFC 8555), whose responses are untrusted.
 
 - Every URL must be HTTPS, with a verified certificate. Redirects are not followed.
-- Responses are limited in size, and all waiting by one deadline. ``Retry-After`` is obeyed; if it is past the deadline,
-  the task fails at once.
+- Responses are limited in size, and all waiting by one deadline for each certificate. The ``Retry-After`` of an error
+  is obeyed; if it is past the deadline, that certificate fails at once.
+- The server is unreachable only if its directory cannot be fetched. All later requests then fail at once. Any other
+  failure concerns one certificate.
 
 The client of the library ``acme`` is not used for this: it retries a bad nonce only once, ignores ``Retry-After`` in
 errors, and follows redirects.
@@ -28,9 +30,12 @@ from urllib.request import getproxies_environment
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
+    IssuerRefused,
     IssuerUnavailable,
+    KeyopsError,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import is_loopback
 
@@ -49,6 +54,21 @@ _MAX_RESPONSE_SIZE = 1_000_000
 _MAX_READ_TIMEOUT = 30.0
 #: Seconds before each retry of a failure that has no Retry-After.
 _RETRY_DELAYS = (0.5, 1.0, 2.0, 4.0)
+#: Fewer for a CA's own HTTP 500, which some CAs always return when asked to revoke another CA's certificate.
+_INTERNAL_ERROR_RETRIES = 2
+#: Seconds past the deadline in which a request may finish, so that a timeout reports what was really awaited.
+_GRACE_PERIOD = 5.0
+#: The longest Retry-After that is obeyed. No rate limit of Let's Encrypt has a longer period.
+MAX_RETRY_DELAY = datetime.timedelta(days=7)
+
+
+class RetryLater(IssuerUnavailable):
+    """The CA has refused a request, and asks for a longer delay than the whole timeout."""
+
+    def __init__(self, url: str, problem: str, seconds: float) -> None:
+        self.problem = problem
+        self.until = times.now() + datetime.timedelta(seconds=min(seconds, MAX_RETRY_DELAY.total_seconds()))
+        super().__init__(f"{url} asks to wait ({problem}); run again after {times.format_time(self.until)}")
 
 
 @dataclass(frozen=True)
@@ -86,6 +106,24 @@ class AcmeResponse:
         if not self.status:
             return "no connection"
         return f"HTTP {self.status} {describe_problem(self.body)}".strip()
+
+    @property
+    def alternate_urls(self) -> list[str]:
+        """The URLs of the links with the relation ``alternate``."""
+        links = requests.utils.parse_header_links(self.headers.get("Link", ""))
+        return [link["url"] for link in links if link.get("rel") == "alternate"]
+
+    @property
+    def error_class(self) -> type[KeyopsError]:
+        """The class of the error that reports this response as a failure."""
+        return IssuerUnavailable if self.status >= 500 else IssuerRefused
+
+    def require_success(self, description: str) -> None:
+        """Raise an error with the CA's own problem description unless the request for ``description`` succeeded."""
+        if not self.ok:
+            raise self.error_class(
+                f"the CA refuses {description} ({self.problem}); correct the reported problem, and run again"
+            )
 
     @property
     def retry_after(self) -> float | None:
@@ -150,6 +188,8 @@ class AcmeConnection:
         if not 1 <= timeout <= 86400:
             raise OptionError("acme.timeout: it must be 1 to 86400 seconds")
         self.url = url
+        self._directory: Mapping[str, Any] | None = None
+        self._outage: IssuerUnavailable | None = None
         self._timeout = timeout
         self._deadline = time.monotonic() + timeout
         self._verify = ca_cert or os.environ.get("REQUESTS_CA_BUNDLE") or True
@@ -166,10 +206,29 @@ class AcmeConnection:
         """Restart the overall timeout for ACME requests, so that the next certificate gets the whole time again."""
         self._deadline = time.monotonic() + self._timeout
 
-    @functools.cached_property
+    @property
     def directory(self) -> Mapping[str, Any]:
         """The server's ACME directory object (RFC 8555 section 7.1.1), which is fetched on first use."""
+        if self._outage is not None:  # each remaining certificate would wait for the whole timeout
+            raise self._outage
+        if self._directory is None:
+            try:
+                self._directory = self._fetch_directory()
+            except IssuerUnavailable as error:
+                self._outage = error
+                raise
+        return self._directory
+
+    @property
+    def metadata(self) -> Mapping[str, Any]:
+        """The member ``meta`` of the directory, or an empty mapping if there is none."""
+        meta = self.directory.get("meta")
+        return meta if isinstance(meta, Mapping) else {}
+
+    def _fetch_directory(self) -> Mapping[str, Any]:
         response = self.get(self.url)
+        if response.status >= 500:
+            raise self._build_unavailable_error(response)
         if not response.ok or "newOrder" not in response.body:
             raise IssuerUnavailable(
                 f"acme.directory: {self.url} is not an ACME directory ({response.problem}); check the URL. Redirects "
@@ -184,25 +243,55 @@ class AcmeConnection:
     def retry(self, attempt: Callable[[], AcmeResponse]) -> AcmeResponse:
         """Call ``attempt``, which sends an HTTP request, until its response is not a temporary failure; return that.
 
+        If the CA itself keeps reporting an error, that response is returned.
+
         Raises:
-            IssuerUnavailable: The retries or the timeout are used up.
+            IssuerUnavailable: The timeout is used up, or the retries are and the CA has not answered.
         """
-        delays = iter(_RETRY_DELAYS)
+        retries = 0
         while True:
             response = attempt()
             if response.status in (429, 503) and response.retry_after is not None:
-                self.wait(max(response.retry_after, _RETRY_DELAYS[0]), f"the end of a retry delay ({response.problem})")
+                self._obey_retry_after(response.retry_after, response.problem)
                 continue
             if response.status not in (0, 500, 502, 503, 504):
                 return response
 
-            delay = next(delays, None)
-            if delay is None:
-                raise IssuerUnavailable(
-                    f"{self.url} is unavailable ({response.problem}); check acme.directory and the network, and run "
-                    "again"
-                )
-            self.wait(delay, f"an answer ({response.problem})")
+            is_from_ca = bool(response.error_type)
+            if not is_from_ca:
+                self._directory = None  # fetching it again shows whether the server is still reachable
+            limit = _INTERNAL_ERROR_RETRIES if is_from_ca and response.status == 500 else len(_RETRY_DELAYS)
+            if retries < limit:
+                self.wait(_RETRY_DELAYS[retries], f"an answer ({response.problem})")
+                retries += 1
+            elif is_from_ca:
+                return response
+            else:
+                raise self._build_unavailable_error(response)
+
+    def _obey_retry_after(self, seconds: float, problem: str) -> None:
+        """Wait as long as an error response asks, or raise RetryLater if that is longer than the whole timeout."""
+        if seconds > self._timeout:
+            raise RetryLater(self.url, problem, seconds)
+        self.wait(max(seconds, _RETRY_DELAYS[0]), f"the end of a retry delay ({problem})")
+
+    def _build_unavailable_error(self, response: AcmeResponse) -> IssuerUnavailable:
+        return IssuerUnavailable(
+            f"{self.url} is unavailable ({response.problem}); check acme.directory and the network, and run again"
+        )
+
+    def wait_to_poll(self, response: AcmeResponse, own_delay: float, awaited: str) -> None:
+        """Wait before an unfinished order or authorization is fetched again, for at least ``own_delay`` seconds.
+
+        The ``Retry-After`` of a successful response is only an estimate, and is ignored if it is past the deadline:
+        ZeroSSL suggests a day for what takes minutes.
+        """
+        suggested = response.retry_after or 0
+        if suggested > self._timeout:
+            awaited += f", which the CA estimates at {suggested:.0f} seconds"
+        if time.monotonic() + suggested > self._deadline:
+            suggested = 0
+        self.wait(max(suggested, own_delay), awaited)
 
     def wait(self, seconds: float, awaited: str) -> None:
         """Sleep, or raise IssuerUnavailable if the overall ACME timeout would expire meanwhile.
@@ -210,11 +299,14 @@ class AcmeConnection:
         ``awaited`` says what is being waited for, for the error message.
         """
         if time.monotonic() + seconds > self._deadline:
-            raise IssuerUnavailable(
-                f"{self.url}: timed out after at most {self._timeout} seconds while waiting for {awaited}; run again "
-                f"in {max(seconds, 1):.0f} seconds or later, or raise acme.timeout"
-            )
+            raise self._build_timeout_error(awaited, seconds)
         time.sleep(seconds)
+
+    def _build_timeout_error(self, awaited: str, delay: float) -> IssuerUnavailable:
+        return IssuerUnavailable(
+            f"{self.url}: timed out after at most {self._timeout} seconds while waiting for {awaited}; run again "
+            f"in {max(delay, 1):.0f} seconds or later, or raise acme.timeout"
+        )
 
     def send(self, method: str, url: Any, jws: str | None = None) -> AcmeResponse:
         """Send one HTTPS request without retries. If the connection fails, the response has the status 0.
@@ -229,7 +321,7 @@ class AcmeConnection:
             "verify": self._verify,
             "allow_redirects": False,
             "stream": True,
-            "timeout": min(_MAX_READ_TIMEOUT, max(1.0, self._deadline - time.monotonic())),
+            "timeout": min(_MAX_READ_TIMEOUT, max(1.0, self._deadline + _GRACE_PERIOD - time.monotonic())),
         }
         try:
             with self._session.request(method, url, **options) as response:
@@ -249,5 +341,6 @@ class AcmeConnection:
             content += part
             if len(content) > _MAX_RESPONSE_SIZE:
                 raise FormatError(f"{self.url} sent more than {_MAX_RESPONSE_SIZE} bytes; check acme.directory")
-            self.wait(0, "the end of an answer")  # only checks the deadline
+            if time.monotonic() > self._deadline + _GRACE_PERIOD:
+                raise self._build_timeout_error("the end of an answer", 0)
         return bytes(content)

@@ -1,11 +1,5 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
+"""Take an ACME order from a CSR to its certificate (RFC 8555 section 7.4).
 
-"""Take an ACME order from a CSR to its certificate (RFC 8555 sections 7.4, 7.5 and 8).
-
-- A challenge is published only for a name in the CSR, and only if its token is base64url. The server can therefore
-  choose neither a directory on the host nor a DNS name.
 - A key that may not sign is never submitted: an ACME server would issue a signing certificate for it.
 - Servers give the same pending order to all clients that request the same names. A certificate is returned only if it
   is for the CSR's key; otherwise a new order is created.
@@ -13,26 +7,20 @@
 
 from __future__ import annotations
 
-import hashlib
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
     IssuerRefused,
-    IssuerUnavailable,
-    KeyopsError,
     OptionError,
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import Challenge, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
+    MIN_POLL_DELAY,
     Account,
     encode_base64url,
 )
@@ -46,17 +34,7 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-_ItemT = TypeVar("_ItemT")
-_RowT = TypeVar("_RowT", Row, IssuedRow)
-
-_TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _DNS_NAME = re.compile(r"(?:\*\.)?[a-z0-9][a-z0-9-]*(?:\.[a-z0-9][a-z0-9-]*)*")
-_MIN_POLL_DELAY = 0.25
-_MAX_POLL_DELAY = 5.0
-_REMEDIES = {
-    "http-01": "check that port 80 of this name serves acme.webroot of this host",
-    "dns-01": "check that acme.dns_tasks waits until all name servers have the record",
-}
 
 
 @dataclass(frozen=True)
@@ -67,28 +45,13 @@ class Csr:
     key_id: str
     identifiers: tuple[tuple[str, str], ...]
 
-
-@dataclass(frozen=True)
-class _PendingAuthorization:
-    """An authorization that is not valid yet, with its DNS name or IP address and the challenge to answer."""
-
-    url: str
-    name: str
-    challenge: Mapping[str, Any]
+    @property
+    def names(self) -> list[str]:
+        """The DNS names and IP addresses."""
+        return [value for _identifier_type, value in self.identifiers]
 
 
-def choose_challenge_type(settings: AcmeSettings) -> str:
-    """Return the ACME challenge type, ``http-01`` or ``dns-01``, that the user's settings select.
-
-    ``webroot`` (a web server's directory) selects the first, and ``dns_tasks`` (a task file that publishes DNS records)
-    the second. Raise OptionError unless exactly one of them is set.
-    """
-    if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
-        raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
-    return "http-01" if settings["webroot"] else "dns-01"
-
-
-def read_csr(text: str, challenge_type: str) -> Csr:
+def read_csr(text: str, challenge_type: str | None) -> Csr:
     """Parse a CSR for an ACME order.
 
     Raises:
@@ -101,8 +64,10 @@ def read_csr(text: str, challenge_type: str) -> Csr:
     try:
         extensions = x509.load_der_x509_csr(facts.der).extensions
         names = list(extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
-    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension) as error:
-        raise OptionError("subject_alt_name: ACME requires a CSR with DNS names or IP addresses; add them") from error
+    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        names = []
+    if not names:
+        raise OptionError("subject_alt_name: ACME requires a CSR with DNS names or IP addresses; add them")
 
     identifiers = []
     for name in names:
@@ -112,225 +77,93 @@ def read_csr(text: str, challenge_type: str) -> Csr:
     return Csr(facts.der, facts.key_id, tuple(identifiers))
 
 
-def _convert_to_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
+def _convert_to_identifier(name: x509.GeneralName, challenge_type: str | None) -> tuple[str, str]:
     """Convert a subject alternative name to an ACME identifier: its type (``dns`` or ``ip``) and its value.
 
     Raise OptionError if the challenge type cannot validate the name.
     """
     if isinstance(name, x509.IPAddress):
-        if challenge_type != "http-01":
+        if challenge_type == "dns-01":
             raise OptionError(f"subject_alt_name: DNS-01 cannot validate {name.value}; use acme.webroot")
         return "ip", str(name.value)
     if not isinstance(name, x509.DNSName) or not _DNS_NAME.fullmatch(name.value.lower()):
         raise OptionError("subject_alt_name: ACME validates only DNS names and IP addresses; remove the other names")
-    if name.value.startswith("*") and challenge_type != "dns-01":
+    if name.value.startswith("*") and challenge_type == "http-01":
         raise OptionError(f"subject_alt_name: HTTP-01 cannot validate {name.value}; use acme.dns_tasks")
     return "dns", name.value.lower()
 
 
-def process_orders(
-    account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
-) -> TaskResult:
-    """Call ``process`` for each ACME order, with its own timeout, and return an Ansible module result.
-
-    Its list ``results`` has what ``process`` returned for each order. For a failed order, it has a copy of
-    ``empty_row`` with an ``error``. Once the server is unavailable, all remaining orders fail with the same error.
-    """
-    rows: list[_RowT] = []
-    errors: list[KeyopsError] = []
-    for item in items:
-        account.server.restart_timeout()
-        try:
-            if errors and isinstance(errors[-1], IssuerUnavailable):
-                raise errors[-1]
-            rows.append(process(item))
-        except KeyopsError as error:
-            errors.append(error)
-            failed_row = empty_row.copy()
-            failed_row["error"] = str(error)
-            rows.append(failed_row)
-
-    result = {"changed": len(errors) < len(rows), "results": rows}
-    if not errors:
-        return result
-    reasons = []
-    for failure in errors:
-        if str(failure) not in reasons:
-            reasons.append(str(failure))
-    message = f"{len(errors)} of {len(rows)} CSRs failed: {'; '.join(reasons[:5])}"
-    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
+def require_offered_profile(account: Account, profile: str | None) -> None:
+    """Raise OptionError unless the server's directory lists the profile. A server without profiles would ignore it."""
+    if not profile:
+        return
+    offered = account.server.metadata.get("profiles")
+    if not isinstance(offered, Mapping) or not offered:
+        raise OptionError(f"acme.profile: {account.server.url} offers no profiles; omit the option")
+    if profile not in offered:
+        names = escape_controls(", ".join(sorted(offered))[:200])
+        raise OptionError(f"acme.profile: {account.server.url} does not offer {profile}; use one of {names}")
 
 
-def create_order(account: Account, csr: Csr, replaces: str | None = None) -> str:
+def create_order(account: Account, csr: Csr, profile: str | None, replaces: str | None = None) -> str:
     """Create an ACME order for the CSR's names, and return its URL.
 
     Args:
+        profile: The name of the CA's certificate profile (draft-ietf-acme-profiles), or None for its default.
         replaces: The RFC 9773 identifier of the certificate that the new one replaces.
     """
     directory = account.server.directory
     identifiers = [{"type": identifier_type, "value": value} for identifier_type, value in csr.identifiers]
+    payload: dict[str, object] = {"identifiers": identifiers}
+    if profile:
+        payload["profile"] = profile
 
     response = None
     if replaces and "renewalInfo" in directory:
-        response = account.post(directory["newOrder"], {"identifiers": identifiers, "replaces": replaces})
+        response = account.post(directory["newOrder"], {**payload, "replaces": replaces})
     # A server refuses to replace a certificate twice, or one of another account or other names (RFC 9773 section 5).
     if response is None or not response.ok:
-        response = account.post(directory["newOrder"], {"identifiers": identifiers})
-    _require_success(response, f"an order for {csr.identifiers[0][1]}")
+        response = account.post(directory["newOrder"], payload)
+    response.require_success(f"an order for {csr.names[0]}")
     return response.headers.get("Location", "")
 
 
-def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[Challenge]:
-    """Return the name and value of each HTTP-01 file or DNS-01 TXT record that must be published for an order."""
-    challenges: list[Challenge] = []
-    for pending in _list_pending_authorizations(account, csr, order_url, challenge_type):
-        token = pending.challenge.get("token")
-        if not isinstance(token, str) or not _TOKEN.fullmatch(token):
-            raise FormatError(f"the challenge for {pending.name} has an invalid token; tell the CA's operator")
-
-        key_authorization = f"{token}.{account.thumbprint}"
-        if challenge_type == "http-01":
-            challenges.append({"name": token, "value": key_authorization})
-        else:
-            digest = hashlib.sha256(key_authorization.encode()).digest()
-            challenges.append({"name": f"_acme-challenge.{pending.name}", "value": encode_base64url(digest)})
-    return challenges
-
-
-def _list_pending_authorizations(
-    account: Account, csr: Csr, order_url: str, challenge_type: str
-) -> list[_PendingAuthorization]:
-    """Return the order's authorizations that are not valid yet. Raise FormatError for a name that was not ordered."""
-    urls = _fetch_resource(account, order_url, "the order").get("authorizations")
-    if not isinstance(urls, list) or len(urls) > len(csr.identifiers):
-        raise FormatError("the order's authorizations do not match its names; tell the CA's operator")
-    ordered_identifiers = []
-    for identifier_type, value in csr.identifiers:
-        ordered_identifiers.append({"type": identifier_type, "value": value.removeprefix("*.")})
-
-    pending = []
-    for url in urls:
-        authorization = _fetch_resource(account, url, "an authorization")
-        if authorization.get("status") == "valid":
-            continue
-        if authorization.get("identifier") not in ordered_identifiers:
-            raise FormatError("the server asks to validate a name that was not ordered; tell the CA's operator")
-        name = authorization["identifier"]["value"]
-        challenge = _find_challenge(authorization, name, challenge_type)
-        pending.append(_PendingAuthorization(url, name, challenge))
-    return pending
-
-
-def _find_challenge(authorization: Mapping[str, Any], name: str, challenge_type: str) -> Mapping[str, Any]:
-    """Return an ACME authorization's challenge of this type, or raise IssuerRefused."""
-    offered = authorization.get("challenges")
-    if isinstance(offered, list):
-        for challenge in offered:
-            if isinstance(challenge, Mapping) and challenge.get("type") == challenge_type:
-                return challenge
-    raise IssuerRefused(
-        f"the CA offers no {challenge_type} challenge for {name}; use the other of acme.webroot and dns_tasks"
-    )
-
-
-def validate_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> None:
-    """Ask the ACME server to validate an order's published challenges, and wait for the results.
-
-    Raises:
-        IssuerRefused: A challenge is invalid.
-    """
-    pending_authorizations = _list_pending_authorizations(account, csr, order_url, challenge_type)
-    for pending in pending_authorizations:
-        if pending.challenge.get("status") == "pending":
-            _start_validation(account, pending, challenge_type)
-
-    for pending in pending_authorizations:
-        authorization = _poll(account, pending.url, "pending", f"the validation of {pending.name}")
-        if authorization.get("status") != "valid":
-            challenge = _find_challenge(authorization, pending.name, challenge_type)
-            cause = describe_problem(challenge.get("error"))
-            status = escape_controls(str(authorization.get("status"))[:20])
-            raise IssuerRefused(
-                f"the CA could not validate {pending.name} ({cause or status}); {_REMEDIES[challenge_type]}"
-            )
-
-
-def _start_validation(account: Account, pending: _PendingAuthorization, challenge_type: str) -> None:
-    """Notify the ACME server that a challenge is published and can be validated."""
-    response = account.post(pending.challenge.get("url"), {})
-    if response.ok:
-        return
-
-    # Another host with the same name may have answered first.
-    authorization = _fetch_resource(account, pending.url, "an authorization")
-    challenge = _find_challenge(authorization, pending.name, challenge_type)
-    if challenge.get("status") == "pending":
-        _require_success(response, f"the challenge for {pending.name}")
-
-
-def finalize_order(account: Account, csr: Csr, order_url: str) -> str:
-    """Finalize an ACME order whose authorizations are valid, and return the certificate and its chain as PEM."""
+def finalize_order(account: Account, csr: Csr, order_url: str, profile: str | None) -> AcmeResponse:
+    """Finalize an ACME order whose authorizations are valid, and return the response with its certificate chain."""
     while True:
-        order = _poll(account, order_url, "pending", "the order to become ready")
+        order = _poll_order(account, order_url, "pending", "the order to become ready")
         if order.get("status") == "ready":
             response = account.post(order.get("finalize"), {"csr": encode_base64url(csr.der)})
             if response.error_type != "orderNotReady":  # finalized by another host, or by a retry
-                _require_success(response, "the CSR")
+                response.require_success("the CSR")
             if response.body.get("status") == "processing":
-                account.server.wait(response.retry_after or 0, "the certificate")
+                account.server.wait_to_poll(response, 0, "the certificate")
 
-        order = _poll(account, order_url, "processing", "the certificate")
+        order = _poll_order(account, order_url, "processing", "the certificate")
         if order.get("status") != "valid":
             raise IssuerRefused(f"the order failed ({describe_problem(order.get('error')) or 'no reason'}); run again")
 
         download = account.post(order.get("certificate"))
-        _require_success(download, "the certificate's download")
+        download.require_success("the certificate's download")
         certificates = certificate_reading.parse(download.content, "the ACME server's reply")
         if any(certificate.key_id == csr.key_id for certificate in certificates):
-            return download.content.decode("ascii", "replace")
-        order_url = _replace_used_order(account, csr, order_url)
+            return download
+        order_url = _replace_used_order(account, csr, order_url, profile)
 
 
-def _replace_used_order(account: Account, csr: Csr, used_url: str) -> str:
+def _replace_used_order(account: Account, csr: Csr, used_url: str, profile: str | None) -> str:
     """Create a new ACME order for the CSR and return its URL, as another key has used the order at ``used_url``.
-
-    Servers give the same pending order to all clients that request the same names.
 
     Raises:
         IssuerRefused: The server returns the same order, or one that needs new challenges.
     """
-    account.server.wait(_MIN_POLL_DELAY, "an order that no other key uses")
-    url = create_order(account, csr)
-    if url == used_url or _fetch_resource(account, url, "the order").get("status") == "pending":
+    account.server.wait(MIN_POLL_DELAY, "an order that no other key uses")
+    url = create_order(account, csr, profile)
+    if url == used_url or account.fetch(url, "the order").get("status") == "pending":
         raise IssuerRefused("the order was used for another key with the same names; run again")
     return url
 
 
-def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
-    """Poll the ACME order or authorization at ``url`` until it no longer has this status, and return it.
-
-    ``awaited`` says what is being waited for, for error messages.
-    """
-    delay = _MIN_POLL_DELAY
-    while True:
-        response = account.post(url)
-        _require_success(response, awaited)
-        if response.body.get("status") != status:
-            return response.body
-        account.server.wait(max(response.retry_after or delay, _MIN_POLL_DELAY), awaited)
-        delay = min(2 * delay, _MAX_POLL_DELAY)
-
-
-def _fetch_resource(account: Account, url: str, description: str) -> Mapping[str, Any]:
-    """Fetch the ACME order or authorization at ``url``. On failure, raise IssuerRefused, naming ``description``."""
-    response = account.post(url)
-    _require_success(response, description)
-    return response.body
-
-
-def _require_success(response: AcmeResponse, description: str) -> None:
-    """Raise IssuerRefused with this description unless the ACME request succeeded."""
-    if not response.ok:
-        raise IssuerRefused(
-            f"the CA refuses {description} ({response.problem}); correct the reported problem, and run again"
-        )
+def _poll_order(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
+    """Poll an ACME order until it no longer has this status, and return it. ``awaited`` is for a timeout's message."""
+    return account.poll(url, "the order", lambda order: awaited if order.get("status") == status else "")

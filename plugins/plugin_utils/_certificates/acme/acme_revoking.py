@@ -7,15 +7,22 @@
 ACME has no revocation by serial number: the server receives the whole certificate, and revokes it only if it has issued
 it and this account is authorized. A certificate is not even sent if it has no DNS name or IP address, or if the server
 offers renewal information and has none for it.
+
+A server's internal error is a failure, although OpenBao, HashiCorp Vault and step-ca also answer that for another CA's
+certificate: it cannot be told from a real one. If another issuer revokes the certificate, that outranks the failure.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+    record_missing_library,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
@@ -37,6 +44,7 @@ _REASON_CODES = {"keyCompromise": 1, "cessationOfOperation": 5}
 
 def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, check_mode: bool) -> TaskResult:
     """Revoke the certificates that the ACME server has issued, and return the outcome for each certificate."""
+    warnings: list[str] = []
     with open_account(settings) as account:
 
         def revoke_one(certificate: x509.Certificate) -> Outcome:
@@ -44,13 +52,15 @@ def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, che
             account.server.restart_timeout()
             if not _may_be_issued_by_server(account, certificate):
                 return Outcome("unknown")
+            account.server.restart_timeout()
             if not account.find():
                 return Outcome("unknown", problem=f"{account.server.url} has no account for acme.account_key")
             if check_mode:
                 return Outcome("revoked", changed=True)
-            return _revoke(account, certificate, reason)
+            return _revoke(account, certificate, reason, warnings)
 
-        return revocation_outcomes.revoke_each(certificates, revoke_one)
+        result = revocation_outcomes.revoke_each(certificates, revoke_one)
+    return add_warnings(result, warnings)
 
 
 def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) -> bool:
@@ -64,18 +74,30 @@ def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) ->
 
     if "renewalInfo" not in account.server.directory:
         return True
-    return renewal_information.fetch(account.server, certificate) is not None
+    try:
+        return renewal_information.fetch(account.server, certificate) is not None
+    except KeyopsError:  # this optional service must not prevent a revocation, which has its own answer
+        return True
 
 
-def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
-    """Send an ACME revocation request for one certificate. Raise IssuerRefused for an unexpected error."""
-    payload = {"certificate": encode_base64url(certificate.public_bytes(Encoding.DER)), "reason": _REASON_CODES[reason]}
-    response = account.post(account.server.directory.get("revokeCert"), payload)
+def _revoke(account: Account, certificate: x509.Certificate, reason: str, warnings: list[str]) -> Outcome:
+    """Ask the server to revoke one certificate; without the reason, and with a warning, if it refuses the reason."""
+    server = account.server.url
+    serial = f"serial number {certificate.serial_number:x}"
+    url = account.server.directory.get("revokeCert")
+    payload = {"certificate": encode_base64url(certificate.public_bytes(Encoding.DER))}
+    response = account.post(url, {**payload, "reason": _REASON_CODES[reason]})
+    if response.error_type == "badRevocationReason":
+        response = account.post(url, payload)
+        if response.ok:
+            warnings.append(f"{server} refuses the reason {reason}, so {serial} was revoked without a reason")
     if response.ok or response.error_type == "alreadyRevoked":
         return Outcome("revoked", changed=response.ok)
 
-    problem = f"{account.server.url} does not revoke serial number {certificate.serial_number:x} ({response.problem})"
+    problem = f"{server} does not revoke {serial} ({response.problem})"
     # Servers differ in which of the two they use for another CA's or another account's certificate.
     if response.error_type in ("malformed", "unauthorized"):
         return Outcome("unknown", problem=problem)
-    raise IssuerRefused(f"{problem}; run again, or ask the CA to revoke it")
+    if response.status == 500:
+        problem += ", which is also how some servers answer for another CA's certificate"
+    return Outcome("failed", problem=f"{problem}; run again, or ask the certificate's CA to revoke it")

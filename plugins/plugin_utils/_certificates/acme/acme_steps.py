@@ -1,19 +1,32 @@
-# Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
+"""Run the two steps of ACME issuance. The caller publishes the challenges between them.
 
-"""Run the two steps of ACME issuance. The caller publishes the challenges between them."""
+Each order has its own timeout and its own error, so one name's problem never stops another order.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_ordering
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import open_account
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
+    acme_chains,
+    acme_challenges,
+    acme_ordering,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
+    Account,
+    open_account,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import RetryLater
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.order_delays import OrderDelays
+
+_ItemT = TypeVar("_ItemT")
+_RowT = TypeVar("_RowT", Row, IssuedRow)
 
 
 def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
@@ -21,22 +34,32 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
 
     The account is registered if it is new. If some orders fail, the failed result still contains the others.
     """
-    challenge_type = acme_ordering.choose_challenge_type(settings)
+    challenge_type = acme_challenges.choose_type(settings)
     empty_row: Row = {"request": None, "url": None, "challenges": []}
+    warnings: list[str] = []
     with open_account(settings) as account:
 
         def order(item: OrderItem) -> Row:
             """Create the ACME order for one CSR, and return the CSR, the order's URL and the challenges to publish."""
             csr = acme_ordering.read_csr(item["request"], challenge_type)
+            is_renewal = bool(item["replaces"])
+            delays = OrderDelays(settings["directory"], csr.names, warnings)
+            delays.require_passed(is_renewal)
             if check_mode:
                 return {**empty_row, "request": item["request"]}
 
-            account.register()
-            url = acme_ordering.create_order(account, csr, item["replaces"])
-            challenges = acme_ordering.list_challenges(account, csr, url, challenge_type)
+            try:
+                acme_ordering.require_offered_profile(account, settings["profile"])
+                account.register()
+                url = acme_ordering.create_order(account, csr, settings["profile"], item["replaces"])
+                authorizations = acme_challenges.list_pending(account, url, csr.identifiers, challenge_type)
+            except RetryLater as refusal:
+                raise delays.store(refusal, renewals=is_renewal) from refusal
+            challenges = [acme_challenges.build_response(account, pending) for pending in authorizations]
             return {"request": item["request"], "url": url, "challenges": challenges}
 
-        return acme_ordering.process_orders(account, orders, order, empty_row)
+        result = _process_orders(account, orders, order, empty_row)
+    return add_warnings(result, dict.fromkeys(warnings))
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
@@ -44,7 +67,8 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
 
     If some orders fail, the failed result still contains the certificates of the others.
     """
-    challenge_type = acme_ordering.choose_challenge_type(settings)
+    challenge_type = acme_challenges.choose_type(settings)
+    warnings: list[str] = []
     with open_account(settings) as account:
 
         def complete(order: Row) -> IssuedRow:
@@ -53,15 +77,50 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
                 raise IssuerRefused(str(order["error"]))
             if check_mode:
                 return {"issued": None}
-
             url = order.get("url")
             if not order.get("request") or not url:
                 raise OptionError("orders: give the results of acme_order unchanged")
             csr = acme_ordering.read_csr(str(order["request"]), challenge_type)
-            if not account.find():
-                raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
 
-            acme_ordering.validate_challenges(account, csr, url, challenge_type)
-            return {"issued": acme_ordering.finalize_order(account, csr, url)}
+            try:
+                if not account.find():
+                    raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
+                authorizations = acme_challenges.list_pending(account, url, csr.identifiers, challenge_type)
+                acme_challenges.validate(account, authorizations)
+                download = acme_ordering.finalize_order(account, csr, url, settings["profile"])
+            except RetryLater as refusal:
+                delays = OrderDelays(settings["directory"], csr.names, warnings)
+                raise delays.store(refusal, renewals=True) from refusal
+            chain = acme_chains.choose(account, download, settings["preferred_chain"], warnings)
+            return {"issued": chain.decode("ascii", "replace")}
 
-        return acme_ordering.process_orders(account, orders, complete, IssuedRow(issued=None))
+        result = _process_orders(account, orders, complete, IssuedRow(issued=None))
+    return add_warnings(result, dict.fromkeys(warnings))
+
+
+def _process_orders(
+    account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
+) -> TaskResult:
+    """Call ``process`` for each ACME order, with its own timeout, and return an Ansible module result.
+
+    Its list ``results`` has what ``process`` returned for each order. For a failed order, it has a copy of
+    ``empty_row`` with an ``error``.
+    """
+    rows: list[_RowT] = []
+    errors: list[KeyopsError] = []
+    for item in items:
+        account.server.restart_timeout()
+        try:
+            rows.append(process(item))
+        except KeyopsError as error:
+            errors.append(error)
+            failed_row = empty_row.copy()
+            failed_row["error"] = str(error)
+            rows.append(failed_row)
+
+    result = {"changed": len(errors) < len(rows), "results": rows}
+    if not errors:
+        return result
+    reasons = list(dict.fromkeys(str(error) for error in errors))
+    message = f"{len(errors)} of {len(rows)} CSRs failed: {'; '.join(reasons[:5])}"
+    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_order
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
     PUBLISH,
     WITHDRAW,
@@ -46,8 +46,8 @@ class AcmeIssuer(Issuer):
     def validate(self, key: str) -> None:
         super().validate(key)
         paths = [self.settings[name] for name in ("webroot", "dns_tasks") if name in self.settings]
-        if len(paths) != 1 or not str(paths[0]).startswith("/"):
-            raise OptionError(f"issuer.acme: for {key}: it needs either webroot or dns_tasks, as an absolute path")
+        if len(paths) > 1 or not all(str(path).startswith("/") for path in paths):
+            raise OptionError(f"issuer.acme: for {key}: it may have either webroot or dns_tasks, as an absolute path")
 
     def identify(self) -> str:
         return f"acme {self.settings['directory']}"
@@ -70,8 +70,10 @@ class AcmeIssuer(Issuer):
 
         acme = self._read_settings(context)
         order_result = acme_steps.create_orders(acme, orders)
+        context.warnings.extend(order_result.pop("warnings", ()))
         if not order_result["changed"]:
-            return order_result
+            failures = [IssuedRow(issued=None, error=row["error"]) for row in order_result["results"]]
+            return {**order_result, "results": failures}
 
         rows: list[acme_order.Row] = order_result["results"]
         challenges = {}

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import datetime
 import email.utils
+import json
+import os
+import stat
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
+import josepy
 import pytest
 import story
 from ansible.errors import AnsibleFilterError
@@ -22,12 +26,14 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from scripted_acme import Script, run_module, start_scripted_server
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, KeyUnreadable, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
     acme_account,
     acme_connection,
     renewal_information,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 
 NAME = "www.example.com"
 SAN = f"subjectAltName=DNS:{NAME}"
@@ -94,13 +100,14 @@ def test_bad_nonces_and_pauses_are_outlasted(server: Script, settings: dict, sle
     [
         (problem(429, "rateLimited", 3600), "IssuerUnavailable", 1),
         (problem(429, "rateLimited"), "IssuerRefused", 2),
-        (problem(500, "serverInternal"), "IssuerUnavailable", 5),
+        (problem(500, "serverInternal"), "IssuerUnavailable", 6),
+        ((502, b"Bad Gateway", {}), "IssuerUnavailable", 10),
         (problem(400, "badNonce"), "IssuerRefused", 60),
         ((307, {}, {"Location": "/order"}), "IssuerRefused", 2),
         ((201, {}, {"Location": "/relative"}), "FormatError", 2),
         ((201, "x" * 1_000_001, {}), "FormatError", 2),
     ],
-    ids=["long pause", "limit", "broken", "nonces", "redirect", "no URL", "huge"],
+    ids=["long pause", "limit", "broken", "proxy", "nonces", "redirect", "no URL", "huge"],
 )
 def test_failures_are_bounded(server: Script, settings: dict, answer: tuple, error: str, attempts: int) -> None:
     server.answers["/newOrder"] = [answer]
@@ -123,7 +130,7 @@ def test_only_ordered_names_are_validated(server: Script, settings: dict) -> Non
 def test_a_validation_that_never_ends(server: Script, settings: dict, slept: list[float]) -> None:
     server.answers["/authz"][0][2]["Retry-After"] = 50
     result = run_module("acme_certificates", acme=settings, orders=order(settings)["results"])
-    assert result["error_class"] == "IssuerUnavailable" and slept == [50, 50]
+    assert result["error_class"] == "IssuerUnavailable" and slept[:2] == [50, 50] and sum(slept) <= 120
 
 
 @pytest.mark.parametrize(
@@ -187,14 +194,60 @@ def _leaf(tmp_path: Path) -> x509.Certificate:
     return x509.load_pem_x509_certificate(issued.encode())
 
 
+def revoke(settings: dict, leaf: x509.Certificate, count: int = 1) -> dict:
+    certificates = [leaf.public_bytes(Encoding.PEM).decode()] * count
+    return run_module("acme_revocation", acme=settings, certificates=certificates, reason="keyCompromise")
+
+
 def test_revocation(server: Script, settings: dict, leaf: x509.Certificate) -> None:
-    options = {"acme": settings, "certificates": [leaf.public_bytes(Encoding.PEM).decode()], "reason": "keyCompromise"}
     server.answers["/revokeCert"] = [problem(400, "badRevocationReason")]
-    result = run_module("acme_revocation", **options)
+    result = revoke(settings, leaf)
     assert (result["error_class"], result["results"][0]["state"]) == ("NotRevoked", "failed")
+    assert "warnings" not in result
+
+    server.seen.clear()
     server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
-    assert run_module("acme_revocation", **options)["results"][0]["state"] == "unknown"
-    assert len(server.list_payloads("/revokeCert")) == 1, "what the server does not know is not sent"
+    assert revoke(settings, leaf)["results"][0]["state"] == "unknown"
+    assert not server.list_payloads("/revokeCert"), "what the server does not know is not sent"
+
+
+def test_a_refused_reason_is_omitted_and_reported(server: Script, settings: dict, leaf: x509.Certificate) -> None:
+    server.answers["/revokeCert"] = [problem(400, "badRevocationReason"), (200, {}, {})]
+    result = revoke(settings, leaf)
+    assert [payload.get("reason") for payload in server.list_payloads("/revokeCert")] == [1, None]
+    assert result["changed"] and f"{leaf.serial_number:x} was revoked without a reason" in result["warnings"][0]
+
+
+@pytest.mark.parametrize("refusals", [[problem(500, "serverInternal")] * 3, [problem(429, "rateLimited", 3600)]])
+def test_a_failed_revocation_does_not_stop_the_next(
+    server: Script, settings: dict, leaf: x509.Certificate, refusals: list[tuple]
+) -> None:
+    server.answers["/revokeCert"] = [*refusals, (200, {}, {})]
+    first, second = revoke(settings, leaf, count=2)["results"]
+    assert (first["state"], second["state"]) == ("failed", "revoked") and "[2J reason" in first["problem"]
+
+
+def test_no_delay_prevents_a_revocation(server: Script, settings: dict, leaf: x509.Certificate) -> None:
+    server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
+    server.answers[f"/ari/{renewal_information.identify_certificate(leaf)}"] = [problem(503, "", 3600)]
+    server.answers["/newOrder"] = [problem(429, "rateLimited", 3600)]
+    server.answers["/revokeCert"] = [(200, {}, {})]
+    assert order(settings)["failed"]
+    assert revoke(settings, leaf)["results"][0]["state"] == "revoked"
+
+
+def test_only_an_unreachable_server_stops_everything(
+    server: Script, settings: dict, leaf: x509.Certificate, slept: list[float]
+) -> None:
+    gateway_error = (502, b"Bad Gateway", {})
+    server.answers["/dir"].append(gateway_error)
+    server.answers["/newOrder"] = [(502, b"Bad Gateway", {"Replay-Nonce": ""})]
+    rows = order(settings, count=3)["results"]
+    assert all("is unavailable (HTTP 502)" in row["error"] for row in rows) and sum(slept) == 8
+
+    slept.clear()
+    rows = revoke(settings, leaf, count=3)["results"]
+    assert [row["state"] for row in rows] == ["failed"] * 3 and sum(slept) == 7.5
 
 
 @pytest.mark.parametrize(
@@ -223,3 +276,212 @@ def test_hosts_get_no_credentials(settings: dict) -> None:
     for wrong in ({"acme": settings}, {"issuer": {"acme": {**settings, "webroot": "www"}}}):
         with pytest.raises(AnsibleFilterError):
             key_options([{**key, **wrong}], "key_rotation")
+
+
+def list_delay_files() -> list[Path]:
+    return list((known_heads.get_state_directory() / "acme-delays").iterdir())
+
+
+def test_a_rate_limit_concerns_one_set_of_names(server: Script, settings: dict, tmp_path: Path) -> None:
+    server.answers["/newOrder"].insert(0, problem(429, "rateLimited", 122400))
+    limited = create_csr(tmp_path, "a", "subjectAltName=DNS:a.example.com,DNS:b.example.com")
+    reordered = create_csr(tmp_path, "b", "subjectAltName=DNS:B.example.com,DNS:a.example.com")
+    csrs = [limited, create_csr(tmp_path, "c", SAN), reordered]
+
+    first, other, again = run_module("acme_order", acme=settings, orders=[{"request": csr} for csr in csrs])["results"]
+
+    assert "HTTP 429 rateLimited" in first["error"] and again["error"] == first["error"]
+    assert other["url"] and len(server.list_payloads("/newOrder")) == 2
+
+
+@pytest.mark.parametrize(("asked", "obeyed"), [(122400, 122400), (10**30, 7 * 86400)])
+def test_a_long_delay_is_obeyed_across_runs(
+    server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch, asked: int, obeyed: int
+) -> None:
+    start = times.now()
+
+    def order_after(seconds: int) -> dict:
+        monkeypatch.setattr(times, "now", lambda: start + datetime.timedelta(seconds=seconds))
+        return order(settings)
+
+    server.answers["/newOrder"].insert(0, problem(429, "rateLimited", asked))
+    first = order_after(0)
+    server.seen.clear()
+    assert order_after(obeyed - 1) == first and not server.seen
+    assert first["error_class"] == "IssuerUnavailable"
+    assert "failed" not in order_after(obeyed)
+    assert "failed" not in order_after(-7 * 86400), "it was stored while the clock was wrong"
+
+
+def test_a_delay_ends_with_its_file_and_concerns_one_server(server: Script, settings: dict) -> None:
+    server.answers["/newOrder"].insert(0, problem(429, "rateLimited", 3600))
+    message = order(settings)["msg"]
+    (path,) = list_delay_files()
+    assert f"delete {path}" in message and stat.S_IMODE(path.stat().st_mode) == 0o600
+
+    server.answers["/staging"] = server.answers["/dir"]
+    assert "failed" not in order({**settings, "directory": f"{server.url}/staging"})
+    path.unlink()
+    assert "failed" not in order(settings)
+
+
+def test_a_renewal_is_delayed_only_if_one_was_refused(server: Script, settings: dict) -> None:
+    server.answers["/newOrder"] = [problem(429, "rateLimited", 3600)]
+    for replaces in (None, "a.b", "a.b", None):
+        assert order(settings, replaces=replaces)["failed"]
+    assert len(server.list_payloads("/newOrder")) == 2
+
+
+def test_a_delay_after_the_order_is_stored_too(server: Script, settings: dict) -> None:
+    server.answers["/challenge"] = [problem(429, "rateLimited", 3600)]
+    result = run_module("acme_certificates", acme=settings, orders=order(settings)["results"])
+    assert result["error_class"] == "IssuerUnavailable" and order(settings)["msg"] == result["msg"]
+
+
+def test_old_delay_files_are_removed(server: Script, settings: dict) -> None:
+    server.answers["/newOrder"] = [problem(429, "rateLimited", 3600)]
+    order(settings)
+    (old,) = list_delay_files()
+    os.utime(old, (0, time.time() - 8 * 86400))
+    order(settings, "subjectAltName=DNS:other.example.com")
+    assert len(list_delay_files()) == 1 and not old.exists()
+
+
+def test_unusable_state_is_only_a_warning(server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    server.answers["/newOrder"][:0] = [problem(429, "rateLimited", 3600)]
+    order(settings)
+    (path,) = list_delay_files()
+    path.write_text("{")
+    result = order(settings)
+    assert "failed" not in result and str(path) in result["warnings"][0]
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(path))
+    server.answers["/newOrder"][:0] = [problem(429, "rateLimited", 3600)]
+    result = order(settings)
+    assert "rateLimited" in result["msg"] and "delete" not in result["msg"]
+    assert "set XDG_STATE_HOME" in result["warnings"][-1]
+
+
+def build_authorization(server: Script, status: str = "pending", **challenge: object) -> dict:
+    """Return the server's first authorization with another status, and other members in its challenge."""
+    first = server.answers["/authz"][0][1]
+    return {**first, "status": status, "challenges": [{**first["challenges"][0], **challenge}]}
+
+
+@pytest.mark.parametrize(
+    ("status", "error", "waits"),
+    [
+        ("pending", "IssuerRefused", False),
+        ("invalid", "IssuerRefused", False),
+        ("processing", "IssuerUnavailable", True),
+    ],
+)
+def test_a_failed_challenge_of_a_pending_authorization(
+    server: Script, settings: dict, slept: list[float], status: str, error: str, waits: bool
+) -> None:
+    """The first two are step-ca's answers. OpenBao gives the third while it tries again."""
+    orders = order(settings)["results"]
+    failed = build_authorization(server, error=problem(400, "connection")[1])
+    failed["challenges"][0]["status"] = status
+    server.answers["/authz"].append((200, failed, {}))
+
+    result = run_module("acme_certificates", acme=settings, orders=orders * 2)
+
+    assert result["error_class"] == error and bool(slept) == waits
+    assert all("connection: a" in row["error"] and "port 80" in row["error"] for row in result["results"])
+    assert len(server.list_payloads("/order")) == 3, "the second order was tried too"
+
+
+def script_issuance(server: Script, settings: dict, **headers: str) -> tuple[list[dict], str]:
+    """Return the results of acme_order, and the certificate with which the server will complete that order."""
+    orders = order(settings)["results"]
+    issued = signed_by_openssl(authority(Path(settings["account_key"]).parent / "Root"), orders[0]["request"])
+    server.answers["/order"].append((200, {"status": "ready", "finalize": f"{server.url}/finalize"}, {}))
+    server.answers["/finalize"] = [(200, {"status": "processing"}, {"Retry-After": 86400})]
+    server.answers["/order"].append((200, {"status": "valid", "certificate": f"{server.url}/certificate"}, {}))
+    server.answers["/certificate"] = [(200, issued.encode(), headers)]
+    valid = build_authorization(server, "valid")
+    server.answers["/authz"] = [(200, build_authorization(server), {"Retry-After": 86400})] * 3 + [(200, valid, {})]
+    return orders, issued
+
+
+def test_a_huge_estimate_of_a_pending_authorization_is_ignored(server: Script, settings: dict) -> None:
+    """ZeroSSL answers like this."""
+    orders, issued = script_issuance(server, settings)
+    assert run_module("acme_certificates", acme=settings, orders=orders)["results"] == [{"issued": issued}]
+    assert not known_heads.get_state_directory().exists()
+
+
+def test_an_unusable_alternate_chain_loses_no_certificate(
+    server: Script, settings: dict, leaf: x509.Certificate
+) -> None:
+    urls = [f"{server.url}/missing", f"{server.url}/other", f"{server.url}/busy", "/relative"]
+    orders, issued = script_issuance(server, settings, Link=", ".join(f'<{url}>;rel="alternate"' for url in urls))
+    server.answers["/other"] = [(200, leaf.public_bytes(Encoding.PEM), {})]
+    server.answers["/busy"] = [problem(429, "rateLimited", 3600)]
+
+    result = run_module("acme_certificates", acme={**settings, "preferred_chain": "ca"}, orders=orders)
+
+    assert result["results"] == [{"issued": issued}]
+    assert "it offers 'Root'" in result["warnings"][0] and result["warnings"][0].count("an unusable chain") == 4
+
+
+def test_a_profile_must_be_offered(server: Script, settings: dict) -> None:
+    settings["profile"] = "shortlived"
+    assert "offers no profiles" in order(settings)["msg"]
+    directory = server.answers["/dir"][0][1]
+    directory["meta"] = {"profiles": {"tlsserver": "", "classic": ""}}
+    result = order(settings)
+    assert result["error_class"] == "OptionError" and "use one of classic, tlsserver" in result["msg"]
+    assert not server.list_payloads("/newAccount")
+
+    directory["meta"]["profiles"]["shortlived"] = ""
+    directory["renewalInfo"] = f"{server.url}/ari"
+    server.answers["/newOrder"].insert(0, problem(409, "alreadyReplaced"))
+    assert "failed" not in order(settings, replaces="a.b")
+    assert [payload["profile"] for payload in server.list_payloads("/newOrder")] == ["shortlived"] * 2
+
+
+@pytest.mark.parametrize(
+    ("answers", "have_details"),
+    [
+        ([], [True]),
+        ([problem(400, "accountDoesNotExist")], [True, True]),
+        ([problem(401, "unauthorized")], [True, False]),
+        ([problem(400, "malformed"), problem(400, "accountDoesNotExist")], [True, False, True]),
+    ],
+    ids=["existing", "new", "binding is used up", "step-ca refuses a contact in a look-up"],
+)
+def test_the_binding_and_contact_are_sent_unless_they_are_refused(
+    server: Script, settings: dict, answers: list[tuple], have_details: list[bool]
+) -> None:
+    settings.update(contact=["mailto:pki@example.com"], eab_key_id="a", eab_hmac_key="c2VjcmV0")
+    server.answers["/newAccount"][:0] = answers
+    assert "failed" not in order(settings)
+    payloads = server.list_payloads("/newAccount")
+    assert ["contact" in payload for payload in payloads] == have_details
+    assert ["externalAccountBinding" in payload for payload in payloads] == have_details
+
+
+def test_both_refusals_of_a_look_up_are_reported(server: Script, settings: dict) -> None:
+    server.answers["/newAccount"] = [problem(401, "unauthorized"), problem(400, "externalAccountRequired")]
+    message = order({**settings, "eab_key_id": "a", "eab_hmac_key": "c2VjcmV0"})["msg"]
+    assert "unauthorized" in message and "externalAccountRequired" in message
+
+
+def test_an_unusable_json_web_key_is_not_quoted(settings: dict, tmp_path: Path) -> None:
+    create_csr(tmp_path, "rsa", kind=["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
+    key = josepy.JWK.load((tmp_path / "rsa.key").read_bytes())
+    members = key.to_json()
+    path = tmp_path / "private_key.json"
+    changes = [{"qi": None}, {"p": members["q"]}, {"n": 5}, {"kty": "oct"}, {"kty": "EC"}, {"kty": []}]
+    texts = [json.dumps({**members, **change}) for change in changes]
+    for text in [*texts, key.public_key().json_dumps(), '{"body": {}}', key.json_dumps()[:-9]]:
+        path.write_text(text)
+        with pytest.raises(KeyUnreadable, match=r"use private_key\.json") as raised:
+            order({**settings, "account_key": str(path)})
+        assert members["q"] not in str(raised.value) and raised.value.__cause__ is None
+
+    path.write_text(json.dumps({**members, "use": "enc"}))
+    with pytest.raises(OptionError, match="decryption key"):
+        order({**settings, "account_key": str(path)})

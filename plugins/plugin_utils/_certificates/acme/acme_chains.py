@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Choose among the chains that an ACME server offers for one certificate (RFC 8555 section 7.4.2).
+
+As in certbot, a chain's name is the issuer's common name in its last certificate. The certificate exists at this
+point, so a problem with another chain is only a warning.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import Account
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import AcmeResponse
+
+try:
+    from cryptography import x509
+
+except ImportError as error:
+    record_missing_library(error)
+
+_MAX_ALTERNATES = 10
+
+
+def choose(account: Account, download: AcmeResponse, preferred: str | None, warnings: list[str]) -> bytes:
+    """Return the first chain whose name is ``preferred``; otherwise the default in ``download``, with a warning."""
+    if not preferred:
+        return download.content
+
+    offered = []
+    for url in [None, *download.alternate_urls[:_MAX_ALTERNATES]]:
+        try:
+            chain = download.content if url is None else _fetch_alternate(account, url, download.content)
+            name = _read_name(chain)
+        except KeyopsError as error:
+            offered.append(f"an unusable chain ({error})")
+            continue
+        if name == preferred:
+            return chain
+        offered.append(f"'{escape_controls(name[:64])}'")
+
+    warnings.append(
+        f"acme.preferred_chain: {account.server.url} offers no chain to '{preferred}', so its default chain is used; "
+        f"it offers {', '.join(offered)}"
+    )
+    return download.content
+
+
+def _fetch_alternate(account: Account, url: str, default_chain: bytes) -> bytes:
+    """Download another chain, or raise an error unless it begins with the same certificate as the default."""
+    response = account.post(url)
+    response.require_success("its download")
+    leaf = pem.read_contents(response.content, pem.CERTIFICATE)[0]
+    if leaf != pem.read_contents(default_chain, pem.CERTIFICATE)[0]:
+        raise FormatError("it begins with another certificate")
+    return response.content
+
+
+def _read_name(chain: bytes) -> str:
+    """Return the issuer's common name in the last certificate of a PEM chain, or "" if it has none."""
+    last = pem.read_contents(chain, pem.CERTIFICATE)[-1]
+    try:
+        issuer = x509.load_der_x509_certificate(last).issuer
+    except (ValueError, x509.InvalidVersion) as error:
+        raise FormatError("its last certificate is malformed") from error
+    names = issuer.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    return str(names[0].value) if names else ""

@@ -1,0 +1,119 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Obey an ACME server's long ``Retry-After`` across runs, with a file on the controller (docs/formats.md).
+
+A delay concerns the orders for one set of names at one server, and never a revocation. It is only advice: a file that
+cannot be used causes a warning, and the order is sent. Files are replaced atomically, so workers need no lock.
+"""
+
+from __future__ import annotations
+
+import datetime
+import json
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, IssuerUnavailable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
+    MAX_RETRY_DELAY,
+    RetryLater,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+
+_FORMAT = "keyops-acme-delay/1"
+_MEMBERS = {"directory": str, "names": list, "until": str, "problem": str, "renewals": bool}
+
+
+@dataclass(frozen=True)
+class _Delay:
+    """A stored delay; ``renewals`` is whether it also applies to an order that names the certificate it replaces."""
+
+    until: datetime.datetime
+    problem: str
+    renewals: bool
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the delay has not passed. One beyond the maximum was stored while the clock was wrong."""
+        return datetime.timedelta(0) < self.until - times.now() <= MAX_RETRY_DELAY
+
+
+class OrderDelays:
+    """The delay of the orders for one set of names at one ACME server."""
+
+    def __init__(self, directory_url: str, names: Iterable[str], warnings: list[str]) -> None:
+        self._directory_url = directory_url
+        self._names = sorted(names)
+        self._warnings = warnings
+        digest = canonical.hash_bytes(json.dumps([directory_url, self._names]).encode())
+        self._path = known_heads.get_state_directory().absolute() / "acme-delays" / f"{digest[:32]}.json"
+
+    def require_passed(self, is_renewal: bool) -> None:
+        """Raise IssuerUnavailable, with the CA's earlier error, if a stored delay applies to this order."""
+        try:
+            delay = _read(self._path)
+        except (FileError, FormatError) as error:
+            self._warnings.append(f"a delay that a CA asked for is ignored, because {self._path} is unusable: {error}")
+            return
+        if delay and delay.is_current and (delay.renewals or not is_renewal):
+            raise self._build_error(delay, f", or delete {self._path} to order sooner")
+
+    def store(self, refusal: RetryLater, renewals: bool) -> IssuerUnavailable:
+        """Store the delay that the CA asks for, and return the error that reports it.
+
+        Args:
+            renewals: Whether it applies to renewals too. Let's Encrypt exempts those that name the old certificate.
+        """
+        members = {
+            "format": _FORMAT,
+            "directory": self._directory_url,
+            "names": self._names,
+            "until": times.format_time(refusal.until),
+            "problem": refusal.problem,
+            "renewals": renewals,
+        }
+        delay = _Delay(refusal.until, refusal.problem, renewals)
+        try:
+            known_heads.get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+            self._path.parent.mkdir(mode=0o700, exist_ok=True)
+            _remove_old_files(self._path.parent)
+            safe_files.replace(NewFile(str(self._path), canonical.dumps(members)))
+        except (OSError, FileError, FormatError) as error:
+            self._warnings.append(
+                f"the controller cannot store the delay that a CA asks for ({error}), so the next run does not wait; "
+                "set XDG_STATE_HOME to a writable directory that persists"
+            )
+            return self._build_error(delay, "")
+        return self._build_error(delay, f", or delete {self._path} to order sooner")
+
+    def _build_error(self, delay: _Delay, other_remedy: str) -> IssuerUnavailable:
+        return IssuerUnavailable(
+            f"{self._directory_url} asks to delay orders for {self._names[0]} ({delay.problem}); run again after "
+            f"{times.format_time(delay.until)}{other_remedy}"
+        )
+
+
+def _read(path: Path) -> _Delay | None:
+    """Return the delay in a file, or None if there is no file."""
+    existing = safe_files.read_existing(str(path))
+    if existing is None:
+        return None
+    members = canonical.load_object(existing.content, _FORMAT, _MEMBERS)
+    return _Delay(times.parse(members["until"]), escape_controls(members["problem"]), members["renewals"])
+
+
+def _remove_old_files(directory: Path) -> None:
+    """Remove the files that are older than the longest delay."""
+    limit = (times.now() - MAX_RETRY_DELAY).timestamp()
+    for path in directory.glob("*.json"):
+        try:
+            if path.lstat().st_mtime < limit:
+                path.unlink()
+        except FileNotFoundError:
+            continue  # another worker has removed it
