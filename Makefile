@@ -230,10 +230,10 @@ molecule-fleet-hashicorp: vault-servers ## Run the scenario fleet with three Has
 
 # Namespaces are a feature of Vault Enterprise.
 .PHONY: hashicorp
-hashicorp: vault-servers ## Test privileges, logins, faults, migration and the PKI engine on HashiCorp Vault (root)
+hashicorp: vault-servers ## Test privileges, logins, faults, migration, the PKI engine and ACME on HashiCorp Vault (root)
 	$(step) "integration tests on HashiCorp Vault"
 	@KEYOPS_TEST_SERVER=hashicorp $(run) $(warm) pytest -k 'not namespace and (openbao or pki_engine)' \
-		tests/integration/test_openbao_{contract,privileges,login,faults,migrate}.py tests/integration/test_certificates.py
+		tests/integration/test_openbao_{contract,privileges,login,faults,migrate,acme}.py tests/integration/test_{certificates,issuer_contract}.py
 
 .PHONY: leak-hunt
 leak-hunt: setup ## Search everything that a full key lifecycle leaves behind for secrets (root)
