@@ -80,8 +80,11 @@ options:
       auth_method:
         description:
           - For O(vault.backend=openbao), the authentication method. One login is shared by all hosts of a play.
+          - V(jwt) also serves for Kubernetes, with O(vault.auth_mount=kubernetes).
+          - With V(none), no token is sent, and an Agent or Proxy of OpenBao or Vault at O(vault.url) adds its own. This
+            choice was added in version 1.1.0.
         type: str
-        choices: [token, approle, cert, jwt]
+        choices: [token, approle, cert, jwt, none]
         default: token
       auth_mount:
         description: For O(vault.backend=openbao), path of the auth method. The default is the method's name.
@@ -101,7 +104,7 @@ options:
         type: str
       secret_id:
         description:
-          - For O(vault.auth_method=approle), the secret ID.
+          - For O(vault.auth_method=approle), the secret ID. An AppRole with C(bind_secret_id=false) needs none.
           - Without it, E(BAO_SECRET_ID) or E(VAULT_SECRET_ID) is used.
         type: str
       jwt:

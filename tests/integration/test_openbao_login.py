@@ -21,11 +21,16 @@ from fault_runs import Child
 from local_play import CHECKOUT, task
 from openbao_faults import FaultyCluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    VaultForbidden,
+    VaultUnavailable,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _POLICY = 'path "keyops/*" { capabilities = ["create", "read", "list"] }'
 _WORKERS = 6
+_WITHOUT_SECRET_ID = {"bind_secret_id": False, "secret_id_bound_cidrs": ["127.0.0.0/8"]}
 
 
 @pytest.fixture(name="cluster", scope="module")
@@ -120,6 +125,70 @@ def test_a_refused_login(cluster: FaultyCluster, tmp_path: Path, method: str) ->
     wrong = {"approle": {"secret_id": "wrong"}, "cert": {"role": "unknown"}, "jwt": {"jwt": "e30.e30.e30"}}[method]
     with open_vault({**options, **wrong}) as vault, pytest.raises(VaultForbidden, match=method):
         vault.exists(["events/1"])
+
+
+def _create_approle(cluster: FaultyCluster, name: str, **settings: object) -> dict:
+    """Create an AppRole with the policy ``writer``, and return the options for a login without a secret ID."""
+    cluster.root("POST", f"auth/approle/role/{name}", {"token_policies": ["writer"], **settings})
+    role_id = cluster.root("GET", f"auth/approle/role/{name}/role-id")["data"]["role_id"]
+    return {"auth_method": "approle", "role_id": role_id}
+
+
+def test_an_approle_without_a_secret_id(cluster: FaultyCluster) -> None:
+    login = _create_approle(cluster, "unbound", **_WITHOUT_SECRET_ID)
+    with open_vault(_options(cluster, cluster.url, **login)) as vault:
+        assert vault.create({"events/unbound": b""})
+        assert vault.credential_warnings() == []
+
+
+def test_a_forgotten_secret_id_is_named(cluster: FaultyCluster) -> None:
+    options = _options(cluster, cluster.url, **_create_approle(cluster, "bound"))
+    with open_vault(options) as vault, pytest.raises(OptionError, match=r"vault\.secret_id: is missing.*BAO_SECRET_ID"):
+        vault.require_writable()
+    with open_vault({**options, "role_id": "wrong"}) as vault, pytest.raises(VaultForbidden, match="No secret ID"):
+        vault.require_writable()
+
+
+@pytest.mark.parametrize("command", ["agent", "proxy"])
+def test_a_proxy_supplies_the_token(cluster: FaultyCluster, monkeypatch: pytest.MonkeyPatch, command: str) -> None:
+    monkeypatch.setenv("BAO_TOKEN", "a token that would replace the proxy's")
+    role_id = _create_approle(cluster, command, **_WITHOUT_SECRET_ID)["role_id"]
+    path = f"events/{command}"
+    with cluster.run_proxy(command, role_id) as url, open_vault(_options(cluster, url, auth_method="none")) as vault:
+        assert vault.create({path: b"first"}) == {path}
+        assert vault.create({path: b"second"}) == frozenset()
+        assert vault.read([path]) == {path: b"first"}
+        assert path in vault.list("events/")
+        with pytest.raises(VaultForbidden, match="policy"):
+            vault.destroy([path])
+
+
+def test_a_missing_proxy_is_named(cluster: FaultyCluster) -> None:
+    options = _options(cluster, cluster.url, auth_method="none")
+    with open_vault(options) as vault, pytest.raises(VaultForbidden, match="use_auto_auth_token"):
+        vault.require_writable()
+
+
+@pytest.mark.parametrize(("token_uses", "logins"), [(1, 0), (3, 1)])
+def test_a_limit_of_token_uses_is_named(cluster: FaultyCluster, token_uses: int, logins: int) -> None:
+    """Either the concurrent requests use up each new token, or the secret ID allows no second login."""
+    name = f"limited{token_uses}"
+    login = _create_approle(cluster, name, token_num_uses=token_uses, secret_id_num_uses=logins)
+    login["secret_id"] = cluster.root("POST", f"auth/approle/role/{name}/secret-id", {})["data"]["secret_id"]
+    options = _options(cluster, cluster.url, **login)
+    with open_vault(options) as vault, pytest.raises(VaultForbidden, match=f"token_num_uses={token_uses}"):
+        vault.create({f"events/{name}x{number}": b"" for number in range(40)})
+
+
+def test_a_rate_limit_is_not_taken_for_a_seal(cluster: FaultyCluster) -> None:
+    """The server's message quotes the path, which has the word ``sealed``."""
+    cluster.mount("slow")
+    options = _options(cluster, cluster.active().url, token=cluster.root_token, mount="slow")
+    with open_vault(options) as vault:
+        vault.require_writable()
+    cluster.root("POST", "sys/quotas/rate-limit/slow", {"path": "slow", "rate": 1, "interval": "1h"})
+    with open_vault({**options, "timeout": 3}) as vault, pytest.raises(VaultUnavailable, match="sys/quotas"):
+        vault.create({"sealed/1": b"", "sealed/2": b""})
 
 
 def test_one_login_for_a_play(cluster: FaultyCluster, tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
@@ -236,6 +236,43 @@ class Cluster:
         # After a fault, a node may know a leader that does not answer yet.
         wait(create, f"the server makes no token for {name}")
         return str(response["auth"]["client_token"])
+
+    @contextlib.contextmanager
+    def run_proxy(self, command: str, role_id: str) -> Iterator[str]:
+        """Run the product's ``agent`` or ``proxy``, which logs in to an AppRole without a secret ID; yield its URL."""
+        directory = self.folder / command
+        directory.mkdir(exist_ok=True)
+        (directory / "role-id").write_text(role_id)
+        sink = directory / "token"
+        sink.unlink(missing_ok=True)
+        (port,) = free_ports(1)
+        config = {
+            "vault": {"address": self.active().url, "ca_cert": str(self.ca_cert), "retry": {"num_retries": -1}},
+            "auto_auth": {
+                "method": [{"type": "approle", "config": {"role_id_file_path": str(directory / "role-id")}}],
+                "sinks": [{"sink": {"type": "file", "config": {"path": str(sink)}}}],
+            },
+            "api_proxy": {"use_auto_auth_token": True},
+            "listener": [
+                {"tcp": {"address": f"127.0.0.1:{port}", "tls_disable": True, "require_request_header": True}}
+            ],
+        }
+        (directory / "config.json").write_text(json.dumps(config))
+        with (directory / "log").open("ab") as log:
+            process = subprocess.Popen(
+                [_find_program(self.product), command, f"-config={directory}/config.json"],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={"PATH": os.environ["PATH"], "HOME": str(directory)},
+            )
+        try:
+            wait(lambda: sink.exists() or process.poll() is not None, f"it does not log in; see {directory}/log")
+            assert process.poll() is None, (directory / "log").read_text()
+            yield f"http://127.0.0.1:{port}"
+        finally:
+            process.kill()
+            process.wait()
 
     def wait_ready(self) -> None:
         """Wait until all running OpenBao servers have unlocked their storage and know the cluster's leader.

@@ -35,6 +35,8 @@ except ImportError as error:
     record_missing_library(error)
 
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+#: The engine's answer for an expired certificate, which it keeps off its CRL.
+_EXPIRED_WARNING = re.compile(r"certificate with serial \S+ already expired")
 
 
 def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: bool) -> TaskResult:
@@ -130,9 +132,10 @@ def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcom
     if response.status == 200 and isinstance(data, Mapping) and data.get("revocation_time"):
         return Outcome("revoked", changed=True)
 
-    warning_text = " ".join(str(warning) for warning in response.body.get("warnings") or [])
+    warnings = [str(warning) for warning in response.body.get("warnings") or []]
+    warning_text = " ".join(warnings)
     warning_line = " ".join(warning_text.split())[:300]
-    if response.status == 200 and "already expired" in warning_line:  # the engine keeps those off its CRL
+    if response.status == 200 and any(_EXPIRED_WARNING.match(warning) for warning in warnings):
         return Outcome("revoked")
     raise VaultError(
         f"{mount}/revoke did not revoke serial number {certificate.serial_number:x} "

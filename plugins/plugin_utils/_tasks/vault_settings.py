@@ -220,7 +220,7 @@ def _read_setting(server: Server, setting: Setting) -> Mapping[str, Any] | None:
     if response.status == 404:
         return None
     # For the limits of a mount that does not exist yet, as in check mode, the server reports a bad request.
-    if setting.path.endswith("/tune") and "cannot fetch sysview" in response.errors:
+    if setting.path.endswith("/tune") and response.status == 400 and response.reports("cannot fetch sysview"):
         return None
 
     data = response.body.get("data")
@@ -288,7 +288,8 @@ def _build_response_error(setting: Setting, response: ServerResponse, action: st
     errors = response.errors
     if any(str(setting.data[name]) in errors for name in setting.secret_fields):
         errors = _SECRET_MASK
-    error_class = DeclarativeOnly if "declarative" in errors else VaultError
+    is_declarative = response.status == 400 and response.reports("cannot enable audit device via API")
+    error_class = DeclarativeOnly if is_declarative else VaultError
     return error_class(f"settings: the server does not {action} {setting.path}: {response.status} {errors}")
 
 

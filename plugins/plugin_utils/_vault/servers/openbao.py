@@ -97,7 +97,7 @@ class OpenBaoVault(Vault):
     def credential_warnings(self) -> Paths:
         """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""
         options = self._server.options
-        if options.auth_method != "approle":
+        if "secret_id" not in options.login:
             return []
 
         token_info = _get_response_data(self._server.request("get", "auth/token/lookup-self"))
@@ -182,7 +182,7 @@ class OpenBaoVault(Vault):
             if metadata.get("deletion_time"):
                 raise self._build_expiry_error(f"{path[:60]} on {metadata['deletion_time']}")
             return True
-        if response.status == 403 or (response.status == 400 and "check-and-set" in response.errors):
+        if response.status == 403 or (response.status == 400 and response.reports("check-and-set parameter")):
             return self._was_written_by(writer_id, path, response)
         raise self._build_response_error(response, "create", path)
 

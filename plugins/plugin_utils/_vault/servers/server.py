@@ -29,6 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultFull,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.login_errors import (
+    build_login_error,
+    build_token_error,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import (
     Connection,
     ServerResponse,
@@ -60,10 +64,6 @@ _TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 _ENGINE_UPGRADE_ERRORS = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _INITIAL_RETRY_DELAY = 0.05
 _MAX_RETRY_DELAY = 3.0
-_APPROLE_EXPIRY_HINT = (
-    ". A secret ID expires (after 90 days, by default of the role vault); an administrator of the vault server can "
-    "create a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
-)
 
 
 class Server:
@@ -85,6 +85,7 @@ class Server:
         self._thread_pool: ThreadPoolExecutor | None = None
         self._login_lock = threading.Lock()
         self._token = ""
+        self._token_uses = 0
 
     def close(self) -> None:
         """Stop the thread pool and close all connections."""
@@ -142,7 +143,8 @@ class Server:
             path: The API path below ``/v1/``.
 
         Raises:
-            VaultForbidden: The login is refused, or the configured token is no longer valid.
+            OptionError: The AppRole requires a secret ID, and none is set.
+            VaultForbidden: The login is refused, or the token is not valid and cannot be replaced.
             VaultUnavailable: All attempts within ``timeout`` seconds failed transiently.
         """
         return self._send_authenticated(method, path, json=data, params=query)
@@ -169,56 +171,61 @@ class Server:
             token = self._log_in("")
 
         response = self._send(method, path, token, **request_args)
-        if response.status != 403 or _is_policy_refusal(response):
-            return response
-        if not self._is_token_rejected(token):
+        if not self._is_token_rejected(token, response):
             return response
 
-        if self.options.auth_method == "token":
-            raise VaultForbidden(
-                "vault.token: the server does not know this token: it has expired, was revoked, or belongs to "
-                "another server or namespace; log in again, or set vault.auth_method to log in automatically"
-            )
-        new_token = self._log_in(token)
-        return self._send(method, path, new_token, **request_args)
+        if self.options.logs_in:
+            token = self._log_in(token)
+            response = self._send(method, path, token, **request_args)
+            if not self._is_token_rejected(token, response):
+                return response
+        raise build_token_error(self.options, self._get_token_uses())
 
     def _log_in(self, rejected_token: str) -> str:
         """Return a login token for the vault server, and log in only if no other thread or worker has a usable one.
 
-        ``rejected_token`` is a token that the server has just refused, or empty at the first login.
+        ``rejected_token`` is a token that the server has just refused, or empty at the first login. The result is
+        empty if an Agent or Proxy adds the token.
         """
         with self._login_lock:
             if self._token and self._token != rejected_token:
                 return self._token
 
             options = self.options
-            if options.auth_method == "token":
-                self._token = options.login["token"]
-            else:
+            if options.logs_in:
                 self._token = token_cache.get_shared_token(options.digest, self._request_token, rejected_token)
+            else:
+                self._token = options.login.get("token", "")
             return self._token
 
     def _request_token(self) -> tuple[str, float]:
         """Log in with the configured auth method, and return the new token and its lifetime in seconds."""
         options = self.options
         response = self._send("post", f"auth/{options.auth_mount}/login", "", json=dict(options.login))
-
         auth = response.body.get("auth")
         if response.status != 200 or not isinstance(auth, Mapping) or not auth.get("client_token"):
-            hint = _APPROLE_EXPIRY_HINT if options.auth_method == "approle" else ""
-            raise VaultForbidden(
-                f"vault.auth_method: the server refuses the {options.auth_method} login at auth/{options.auth_mount} "
-                f"({response.errors or response.status}); check the credential, vault.auth_mount and vault.namespace"
-                f"{hint}"
-            )
+            raise build_login_error(options, response, self._get_token_uses())
 
+        self._token_uses = int(auth.get("num_uses") or 0)
+        token_cache.set_value(f"{options.digest} uses", self._token_uses)
         lifetime = float(auth.get("lease_duration") or 1e9)  # A token without a lease does not expire.
         return str(auth["client_token"]), lifetime
 
-    def _is_token_rejected(self, token: str) -> bool:
-        """Return whether the server rejects a login token, for example because it has expired or was revoked."""
-        response = self._send("get", "auth/token/lookup-self", token)
-        return response.status == 403
+    def _get_token_uses(self) -> int:
+        """Return how many HTTP requests the token of any worker's latest login allows, or 0 for no known limit."""
+        shared_uses = token_cache.get_value(f"{self.options.digest} uses")
+        return self._token_uses if shared_uses is None else int(shared_uses)
+
+    def _is_token_rejected(self, token: str, response: ServerResponse) -> bool:
+        """Return whether a response is a refusal of the token, for example because it has expired or is used up."""
+        if response.status != 403:
+            return False
+        # If several HTTP requests compete for a token's last use, the losers are refused as if by a policy.
+        if _is_policy_refusal(response) and not self._get_token_uses():
+            return False
+
+        lookup = self._send("get", "auth/token/lookup-self", token)
+        return lookup.status == 403 and not _is_policy_refusal(lookup)
 
     def _send(
         self, method: str, path: str, token: str, transient: frozenset[int] = _TRANSIENT_STATUSES, **request_args: Any
@@ -269,6 +276,7 @@ class Server:
         """
         deadline = time.monotonic() + self.options.timeout
         pause = _INITIAL_RETRY_DELAY
+        previous_response = ServerResponse(0, {})
         while True:
             network_error: Exception | None = None
             with self._borrow_connection() as connection:
@@ -282,10 +290,14 @@ class Server:
                     return response
                 connection.close()
 
-            if "no space left on device" in response.errors:
+            if response.status >= 500 and response.reports("no space left on device"):
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")
+            if network_error and previous_response.status and time.monotonic() > deadline:
+                # The deadline has cut this attempt short, so the cause is in the previous one.
+                raise build_unavailable_error(self.options, previous_response, None)
             if time.monotonic() + pause > deadline:
-                raise build_unavailable_error(self.options, response.status, response.errors, network_error)
+                raise build_unavailable_error(self.options, response, network_error)
+            previous_response = response
 
             # The jitter keeps clients that failed together from retrying together.
             time.sleep(pause * random.uniform(0.5, 1))  # noqa: S311

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -58,6 +59,18 @@ class ServerResponse:
         text = "; ".join(str(message) for message in messages)
         one_line = " ".join(text.split())
         return one_line[:300]
+
+    def reports(self, cause: str) -> bool:
+        """Return whether one of the server's errors, or an error that it wraps, begins with ``cause``.
+
+        The server lists errors on lines of their own, and puts a colon before a wrapped one. A path or a name within
+        a message therefore never matches. Callers also check the status.
+        """
+        for message in self.body.get("errors") or []:
+            parts = re.split(r"\n\t\* |: ", str(message))
+            if any(part.startswith(cause) for part in parts):
+                return True
+        return False
 
 
 def build_retry_response(reason: str) -> ServerResponse:
@@ -124,23 +137,29 @@ class Connection:
         """Find and remember the URL of the vault server cluster's leader, the node that always has current data.
 
         Returns:
-            The server's response that names the leader, or a 503 with the reason if the leader is not reachable.
+            The server's response that names the leader, or a 429 or 503 with the reason why it is not reachable.
         """
         url = self._options.url
         leader = self._send_to_url(url, "get", "sys/leader", deadline)
         address = str(leader.body.get("leader_address") or "").rstrip("/")
         unreachable_cache_key = f"{self._options.digest} cannot reach {address}"
 
+        is_proxied = self._options.auth_method == "none"  # a request that bypasses the proxy would have no token
         # The node's own address is preferred: an HTTP load balancer may choose another node for each request.
         if _is_active_node(leader) and (address == url or token_cache.get_value(unreachable_cache_key)):
             self._active_url = url
-        elif self._can_reach_active_node(address, deadline):
+        elif not is_proxied and self._can_reach_active_node(address, deadline):
             self._active_url = address
         elif _is_active_node(leader):
             token_cache.set_value(unreachable_cache_key, True)
             self._active_url = url
         elif leader.errors:
-            return build_retry_response(leader.errors)
+            return ServerResponse(429 if leader.status == 429 else 503, leader.body)
+        elif is_proxied:
+            return build_retry_response(
+                "a standby may serve stale reads; point the Agent or Proxy to the active node, or to a load balancer "
+                "that selects it"
+            )
         else:
             return build_retry_response(
                 f"a standby may serve stale reads, and the active node ({address[:100] or 'none'}) is not reachable "

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultSealed, VaultUnavailable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
 
 with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
@@ -68,21 +69,27 @@ def _extract_tls_reason(error: Exception) -> str:
 
 
 def build_unavailable_error(
-    options: ServerOptions, status: int, errors: str, network_error: Exception | None
+    options: ServerOptions, response: ServerResponse, network_error: Exception | None
 ) -> VaultUnavailable:
     """Return the error for a vault server that stayed unavailable, from the outcome of the last attempt.
 
-    ``status`` and ``errors`` are the HTTP status and the server's messages. ``network_error`` is None if it answered.
+    ``network_error`` is None if the server answered.
     """
     tried = f"tried for {options.timeout} s"
-    if "sealed" in errors.lower():
-        return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")
     if network_error is not None:
         error_name = type(network_error).__name__
         return VaultUnavailable(
             f"vault.url: {options.url} cannot be reached ({error_name}, {tried}); check address and network"
         )
+    if response.status == 429:
+        return VaultUnavailable(
+            f"the vault at {options.url} enforces a rate limit or quota (429 {response.errors!r}, {tried}); have its "
+            "administrator raise it (sys/quotas), or lower vault.connections and Ansible's forks, or raise "
+            "vault.timeout, and run again"
+        )
+    if response.status >= 500 and response.reports("Vault is sealed"):
+        return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")
     return VaultUnavailable(
-        f"the vault at {options.url} answers {status} {errors!r} ({tried}); check the cluster's state "
-        "(bao status, vault status), and run again"
+        f"the vault at {options.url} answers {response.status} {response.errors!r} ({tried}); check the cluster's "
+        "state (bao status, vault status), and run again"
     )

@@ -38,9 +38,10 @@ _ENVIRONMENT_VARIABLES = {
 #: By auth method, the options that it requires.
 _REQUIRED_OPTIONS = {
     "token": ("token",),
-    "approle": ("role_id", "secret_id"),
+    "approle": ("role_id",),
     "cert": ("client_cert",),
     "jwt": ("jwt", "role"),
+    "none": (),
 }
 _API_PATH_PATTERN = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.-]*)*")
 
@@ -56,7 +57,7 @@ class ServerOptions:
         verify: The path of a file or directory of CA certificates, True for the system's CAs, or False for no
             verification.
         certificate: The paths of the client certificate and its key, or None.
-        auth_method: One of ``token``, ``approle``, ``cert`` and ``jwt``.
+        auth_method: One of ``token``, ``approle``, ``cert``, ``jwt`` and ``none`` (a proxy adds the token).
         auth_mount: The path of the auth method below ``auth/``.
         login: The body of the login request; for the method ``token``, the token itself.
         connections: The maximum number of concurrent connections.
@@ -73,6 +74,11 @@ class ServerOptions:
     login: Mapping[str, str] = field(repr=False)
     connections: int
     timeout: int
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether the client obtains its tokens itself, and can therefore replace one."""
+        return self.auth_method not in ("token", "none")
 
     @property
     def digest(self) -> str:
@@ -110,7 +116,7 @@ def read_server_options(options: Mapping[str, object], environ: Mapping[str, str
     required = ("url", *_REQUIRED_OPTIONS[method])
     missing = [name for name in required if not merged.get(name)]
     if missing:
-        raise OptionError("; ".join(_describe_missing_option(name, method) for name in missing))
+        raise OptionError("; ".join(describe_missing_option(name, method) for name in missing))
 
     url = _parse_url(str(merged["url"]))
     mount = _parse_api_path(str(merged["mount"]), "mount")
@@ -152,13 +158,15 @@ def _read_token_file() -> str:
         return ""
 
 
-def _describe_missing_option(option: str, auth_method: str) -> str:
+def describe_missing_option(option: str, auth_method: str) -> str:
     """Return the message for a missing option, with the environment variables that could provide it."""
     alternative = ""
     variables = _ENVIRONMENT_VARIABLES.get(option)
     if variables:
         alternative = f", or {' or '.join(variables)} in the environment"
 
+    if option == "token":
+        alternative += ". If an Agent or Proxy at vault.url adds the token, set vault.auth_method to none"
     reason = "" if option == "url" else f" for auth_method {auth_method}"
     return f"vault.{option}: is missing{reason}; set it{alternative}"
 
@@ -241,11 +249,13 @@ def _read_client_certificate_paths(options: Mapping[str, object]) -> tuple[str, 
 
 def _build_login_body(auth_method: str, options: Mapping[str, object]) -> dict[str, str]:
     """Return the body of the login request for an auth method."""
-    if auth_method != "cert":
-        return {name: str(options[name]) for name in _REQUIRED_OPTIONS[auth_method]}
-    if options.get("role"):
-        return {"name": str(options["role"])}
-    return {}
+    if auth_method == "cert":
+        return {"name": str(options["role"])} if options.get("role") else {}
+
+    body = {name: str(options[name]) for name in _REQUIRED_OPTIONS[auth_method]}
+    if auth_method == "approle" and options.get("secret_id"):
+        body["secret_id"] = str(options["secret_id"])
+    return body
 
 
 def _read_positive_integer(options: Mapping[str, object], option: str, maximum: int) -> int:

@@ -642,3 +642,58 @@ def test_proxy_variables_are_used(no_proxy, monkeypatch):
         with opened(server) as vault:
             assert vault.exists(["events/1"])
         assert (server if no_proxy else proxy).requests
+
+
+@pytest.mark.parametrize(
+    ("answer", "error_class", "message"),
+    [
+        ((429, 'request path "m/data/sealed/1": rate limit quota exceeded'), VaultUnavailable, "sys/quotas"),
+        ((500, "cannot write m/data/sealed/1"), VaultUnavailable, "answers 500"),
+        ((500, 'the name "no space left on device" is odd'), VaultUnavailable, "answers 500"),
+        ((400, "the path check-and-set/data/sealed/1 is invalid"), VaultError, "cannot create"),
+        ((503, "error performing token check: Vault is sealed"), VaultSealed, "unseal"),
+        ((500, f'1 error occurred:\n\t* err: "write /{"x" * 300}: no space left on device"\n\n'), VaultFull, "disk"),
+    ],
+)
+def test_an_error_is_classified_by_status_and_cause(clock, answer, error_class, message):
+    status, text = answer
+    with ScriptedServer(in_turn((status, {"errors": [text]}))) as server, opened(server) as vault:  # noqa: SIM117
+        with pytest.raises(VaultError, match=message) as caught:
+            vault.create({"sealed/1": b"a"})
+    assert caught.type is error_class
+
+
+def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_cause(clock):
+    limited = 429, {"errors": ["rate limit quota exceeded"]}
+
+    def late(_request):
+        clock.sleep(10)
+        return limited
+
+    with ScriptedServer(in_turn(limited, late)) as server, opened(server) as vault:  # noqa: SIM117
+        with pytest.raises(VaultUnavailable, match="sys/quotas"):
+            vault.read(["events/1"])
+
+
+def test_a_proxy_that_adds_the_token_is_never_bypassed(clock):
+    with ScriptedServer(in_turn(METADATA)) as active, ScriptedServer(in_turn(METADATA), health=ENTERPRISE) as proxy:
+        elect(active, proxy)
+        with opened(proxy, auth_method="none") as vault:
+            with pytest.raises(VaultUnavailable, match="point the Agent or Proxy to the active node"):
+                vault.exists(["events/1"])
+            proxy.leader["is_self"] = True
+            assert vault.exists(["events/1"])
+        (request,) = proxy.requests
+        assert "X-Vault-Token" not in request.headers
+        assert not active.requests
+
+
+def test_losing_the_last_use_of_a_token_is_not_blamed_on_the_policy():
+    def answer(request):
+        if request.path == "auth/approle/login":
+            return 200, {"auth": {"client_token": "t", "lease_duration": 3600, "num_uses": 5}}
+        return SPENT if request.path == "auth/token/lookup-self" else DENIED
+
+    with ScriptedServer(answer) as server, opened(server, auth_method="approle", role_id="r") as vault:  # noqa: SIM117
+        with pytest.raises(VaultForbidden, match="token_num_uses=5"):
+            vault.read(["events/1"])

@@ -89,7 +89,8 @@ def test_plain_http_on_loopback_only(url):
     [
         ({}, "vault.url: is missing; set it, or BAO_ADDR or VAULT_ADDR"),
         ({"url": URL}, "vault.token: is missing for auth_method token"),
-        ({"url": URL, "auth_method": "approle", "role_id": "r"}, "vault.secret_id: is missing for auth_method approle"),
+        ({"url": URL}, "adds the token, set vault.auth_method to none"),
+        ({"url": URL, "auth_method": "approle"}, "vault.role_id: is missing for auth_method approle"),
         ({"url": URL, "auth_method": "jwt", "jwt": "j"}, "vault.role: is missing"),
         ({"url": URL, "auth_method": "cert"}, "vault.client_cert: is missing"),
         ({"url": URL, "auth_method": "cert", "client_cert": "/nowhere"}, "vault.client_cert: there is no such file"),

@@ -308,8 +308,12 @@ def test_secret_fields_are_written_and_never_shown():
 def test_the_servers_refusals():
     with pytest.raises(VaultForbidden):
         run(FakeServer(get=(403, {})), POLICY)
+    declarative = "cannot enable audit device via API; use declarative, config-based audit device management instead"
     with pytest.raises(DeclarativeOnly):
-        run(FakeServer(post=(400, {"errors": ["use declarative configuration"]})), POLICY)
+        run(FakeServer(post=(400, {"errors": [declarative]})), POLICY)
+    with pytest.raises(VaultError) as caught:
+        run(FakeServer(post=(400, {"errors": ["path is already in use at declarative/"]})), POLICY)
+    assert caught.type is VaultError
     item = setting("auth/jwt/config", {"key": "hidden"}, secret=["key"])
     with pytest.raises(VaultError) as caught:
         run(FakeServer(post=(400, {"errors": ["cannot parse 'hidden'"]})), item)
