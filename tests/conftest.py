@@ -11,6 +11,7 @@ import os
 import random
 import uuid
 
+import deprecations_plugin
 import hypothesis
 import prerequisites_plugin
 import pytest
@@ -25,6 +26,8 @@ def pytest_configure(config: pytest.Config) -> None:
     hypothesis.settings.register_profile("keyops", hypothesis.settings(), deadline=None, suppress_health_check=too_slow)
     hypothesis.settings.load_profile("keyops")
     config.pluginmanager.register(prerequisites_plugin)
+    if not hasattr(config, "workerinput"):
+        config.pluginmanager.register(deprecations_plugin.Deprecations())
 
 
 @pytest.hookimpl(tryfirst=True)

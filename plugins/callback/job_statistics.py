@@ -76,10 +76,10 @@ class CallbackModule(CallbackBase):
 
         ``status`` has the flag ``failed`` or ``unreachable`` to add to the result.
         """
-        task, fields, returned = unpack_callback_result(result)
+        task, returned = unpack_callback_result(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action
-        if self._statistics.take(action, outcome, fields.get("args") or {}, bool(fields.get("check_mode"))):
+        if self._statistics.take(action, outcome, task.args or {}, bool(task.check_mode)):
             self._write_statistics()
 
     def _write_statistics(self) -> None:

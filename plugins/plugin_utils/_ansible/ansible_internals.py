@@ -199,11 +199,11 @@ def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
         return None
 
 
-def unpack_callback_result(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, Any]]:
-    """Return the task, its fields and its return values from the result object that a callback receives."""
-    if hasattr(result, "task_fields"):
-        return result.task, result.task_fields, result.result
-    return result._task, result._task_fields, result._result
+def unpack_callback_result(result: Any) -> tuple[Any, Mapping[str, Any]]:
+    """Return the task, as the worker has templated it, and its return values from the result that a callback gets."""
+    if hasattr(result, "task"):
+        return result.task, result.result
+    return result._task, result._result
 
 
 @contextlib.contextmanager

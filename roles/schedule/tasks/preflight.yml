@@ -18,12 +18,12 @@
 - name: Validate names, users and paths
   ansible.builtin.assert:
     that:
-      - item.name is match('[a-z][a-z0-9_-]{0,40}\Z')
-      - item.user is match('[a-z_][a-z0-9_-]{0,31}\Z')
-      - item.environment_file is match('(' ~ __keyops_schedule_safe_path ~ ')?\Z')
-      - keyops_schedule_python is match(__keyops_schedule_safe_path ~ '\Z')
-      - keyops_schedule_library_dir is match(__keyops_schedule_safe_path ~ '\Z')
-      - keyops_schedule_config_dir is match(__keyops_schedule_safe_path ~ '\Z')
+      - item.name is regex('[a-z][a-z0-9_-]{0,40}', match_type='fullmatch')
+      - item.user is regex('[a-z_][a-z0-9_-]{0,31}', match_type='fullmatch')
+      - item.environment_file is regex('(' ~ __keyops_schedule_safe_path ~ ')?', match_type='fullmatch')
+      - keyops_schedule_python is regex(__keyops_schedule_safe_path, match_type='fullmatch')
+      - keyops_schedule_library_dir is regex(__keyops_schedule_safe_path, match_type='fullmatch')
+      - keyops_schedule_config_dir is regex(__keyops_schedule_safe_path, match_type='fullmatch')
     fail_msg: >-
       keyops_schedule_jobs: name and user may contain only lower-case letters, digits, - and _, and must begin with a letter.
       environment_file, keyops_schedule_python and the directories must be absolute paths of letters, digits and . _ - only, because they
@@ -36,8 +36,8 @@
 - name: Check that each job has a schedule
   ansible.builtin.assert:
     that: >-
-      item.on_calendar is match('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*\Z') if __keyops_schedule_systemd | bool
-      else item.cron is match('(@(hourly|daily|weekly|monthly)|[0-9*]\S*( [0-9A-Za-z*][0-9A-Za-z*,/-]*){4})\Z')
+      (item.on_calendar is regex('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*', match_type='fullmatch') if __keyops_schedule_systemd | bool
+       else item.cron is regex('(@(hourly|daily|weekly|monthly)|[0-9*][!-~]*( [0-9A-Za-z*][0-9A-Za-z*,/-]*){4})', match_type='fullmatch'))
     fail_msg: >-
       keyops_schedule_jobs: the job {{ item.name }} needs
       {{ 'on_calendar, a calendar expression of systemd.time(7)' if __keyops_schedule_systemd | bool

@@ -66,7 +66,6 @@ def bare_variables(text: str, is_condition: bool, booleans: set[str]) -> set[str
     return (named | (inside & booleans)) - {*BOOLEAN}
 
 
-@pytest.mark.filterwarnings("ignore:invalid escape sequence")  # Jinja's, for regular expressions
 @pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(CHECKOUT)))
 def test_no_text_is_a_condition(path: Path) -> None:
     booleans = declared_booleans()
@@ -86,3 +85,11 @@ def test_no_text_is_a_condition(path: Path) -> None:
 )
 def test_such_conditions_are_found(text: str, is_condition: bool, expected: set[str]) -> None:
     assert bare_variables(text, is_condition, {"a"}) == expected
+
+
+@pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(CHECKOUT)))
+def test_conditions_parse_as_before_ansible_core_2_19(path: Path) -> None:
+    """Those releases put a condition into an if statement, where ``a if b else c`` needs parentheses."""
+    for text, is_condition in texts(yaml.safe_load(path.read_text())):
+        if is_condition:
+            Environment().parse(f"{{% if {text} %}}{{% endif %}}")

@@ -30,6 +30,6 @@ def _dumped(item):
     shown = {"type": type(item).__name__, "repr": repr(item)}
     if hasattr(item, "dump_attrs"):  # a play, a task, an included file's task
         shown["attrs"] = item.dump_attrs()
-    if hasattr(item, "task_fields"):  # a result
-        shown.update(host=str(item.host), result=item.result, fields=item.task_fields, task=item.task.dump_attrs())
+    if hasattr(item, "_task_fields"):  # a result; the public name of its fields is deprecated
+        shown.update(host=str(item.host), result=item.result, fields=item._task_fields, task=item.task.dump_attrs())
     return shown
