@@ -82,6 +82,9 @@ action_groups:
   # The modules that take the option `vault`.
   vault:
     - private_key
+    - signed_certificates
+    - revoked_certificates
+    - issuer_revocation
     - provisioned_keys
     - rotated_keys
     - key_services

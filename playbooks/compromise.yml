@@ -46,6 +46,7 @@
       ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
+        __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
         __keyops_revocation_reason: keyCompromise
       when: keyops_revoke_first | default(false) | bool
 
@@ -103,6 +104,7 @@
       ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
+        __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
         __keyops_revocation_reason: keyCompromise
 
     - name: Write the report

@@ -56,6 +56,7 @@
       ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_retirement.to_revoke }}"
+        __keyops_to_confirm: "{{ __keyops_retirement.to_confirm }}"
         __keyops_revocation_reason: cessationOfOperation
 
     - name: Record the retirement

@@ -3,12 +3,17 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Each issuer in the inventory revokes those certificates in __keyops_to_revoke that it has issued.
+# The user's own CAs also get __keyops_to_confirm, because their records may have been lost since the vault noted those.
 - name: Revoke the certificates
   ansible.builtin.include_role:
     name: keyops.lifecycle.certify
     tasks_from: revoke.yml
   vars:
-    __keyops_revocations: >-
+    __keyops_revocation_vault: "{{ __keyops_officer_vault }}"
+    __keyops_offers: >-
       {{ ['issuer'] | product(__keyops_all_issuers) | batch(1) | map('items2dict', 0, 1)
          | map('combine', {'certificates': __keyops_to_revoke, 'reason': __keyops_revocation_reason}) | list }}
-  when: __keyops_to_revoke | length > 0
+    __keyops_revocations: >-
+      {{ __keyops_offers | selectattr('issuer.authority', 'defined') | map('combine', {'certificates': __keyops_to_revoke + __keyops_to_confirm}) | list
+         + __keyops_offers | rejectattr('issuer.authority', 'defined') | list }}
+  when: (__keyops_to_revoke + __keyops_to_confirm) | length > 0

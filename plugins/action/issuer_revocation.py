@@ -17,3 +17,5 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    only_reads_vault = True
+    accepts_missing_vault = True

@@ -16,4 +16,6 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
+    only_reads_vault = True
+    accepts_missing_vault = True
     fails_if_unreachable = True

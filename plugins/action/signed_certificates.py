@@ -8,9 +8,13 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.signed_certificates import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.signed_certificates import run
 
 
 class ActionModule(LifecycleAction):
     """Sign CSRs with a CA's key."""
 
     argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    only_reads_vault = True
+    accepts_missing_vault = True

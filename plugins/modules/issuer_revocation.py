@@ -13,6 +13,7 @@ version_added: 1.1.0
 description:
   - Runs on the controller only. The playbooks C(compromise) and C(retire_host) use it for each issuer of the inventory.
   - Certificates of other issuers are reported and skipped. An issuer of the kind C(tasks) cannot revoke.
+  - With O(vault), an C(authority) signs no CRL if the vault notes a revocation that its records lack.
 options:
   issuer:
     description: The issuer, in the same format as C(keyops_issuer) of the role P(keyops.lifecycle.certify#role).
@@ -28,7 +29,10 @@ options:
     type: str
     choices: [keyCompromise, cessationOfOperation]
     required: true
+  vault:
+    version_added: 1.1.0
 extends_documentation_fragment:
+  - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
 seealso:
@@ -66,9 +70,11 @@ error_class:
   sample: NotRevoked
 """
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
+    **_options.VAULT,
     "issuer": {"type": "dict", "required": True, "no_log": True},
     "certificates": {"type": "list", "elements": "str", "required": True},
     "reason": {"type": "str", "required": True, "choices": ["keyCompromise", "cessationOfOperation"]},

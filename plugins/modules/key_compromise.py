@@ -98,6 +98,14 @@ affected_hosts:
   type: list
   elements: str
   version_added: 1.1.0
+to_confirm:
+  description: >-
+    The PEM certificates that the vault notes as revoked. Submit them again to each issuer of the kind C(authority),
+    whose records may have been lost, and add the results to O(revoked).
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 to_revoke:
   description: The certificates to submit to their issuers for revocation, in PEM format.
   returned: success

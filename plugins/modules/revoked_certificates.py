@@ -16,6 +16,9 @@ description:
   - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
     them is up to you.
   - Without O(certificates) it refreshes the CRL if that is due.
+  - Before the first CRL, it imports the CA's earlier CRLs from the directory of O(certificate).
+  - With O(vault), it signs no CRL and fails if the vault notes a revocation that the CA's records lack. It still
+    records the revocations of O(certificates).
 options:
   certificates:
     description: The certificates to revoke, in PEM format. Those of other issuers are reported and skipped.
@@ -43,9 +46,12 @@ options:
       - If it is set, the task warns some months before the expiry of the CA's own certificate begins to shorten them.
     type: int
     version_added: 1.1.0
+  vault:
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
 seealso:
@@ -112,6 +118,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 
 ARGUMENT_SPEC = {
     **_options.CA,
+    **_options.VAULT,
     "certificates": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "default": "cessationOfOperation"},
     "create_crl": {"type": "bool", "default": True},

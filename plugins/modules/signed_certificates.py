@@ -17,6 +17,7 @@ description:
     name constraints and extended key usages are enforced. A CSR that violates them is refused; see O(on_refusal).
   - The certificates are recorded in O(records), and the CRL there is refreshed if that is due. If the default directory
     is read-only, they are issued with a warning instead. A key that was revoked as compromised is refused.
+  - With O(vault), the CRL is withheld with a warning if the vault notes a revocation that the records lack.
   - Each run signs all CSRs again. M(keyops.lifecycle.key_certificate) reports which keys need a certificate, and
     installs the certificates.
   - The role P(keyops.lifecycle.certify#role) uses this module for an C(issuer) with C(authority).
@@ -54,9 +55,12 @@ options:
     choices: [fail, skip]
     default: fail
     version_added: 1.0.0
+  vault:
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes
 attributes:
@@ -123,7 +127,7 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-ARGUMENT_SPEC = _options.SIGNING_CA
+ARGUMENT_SPEC = {**_options.SIGNING_CA, **_options.VAULT}
 
 
 def main() -> None:

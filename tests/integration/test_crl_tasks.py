@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
+import ssl
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +18,8 @@ from authorities import CaFiles, authority
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 WITH_ENV = Path(__file__).parents[1] / "tools/with-env"
 
@@ -39,7 +43,8 @@ def create_ca_without_crl(folder: Path) -> CaFiles:
 
 def run_play(folder: Path, keys_by_host: dict[str, list[dict]], **keywords: object) -> str:
     local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
-    hosts = {name: {"keyops_keys": keys} for name, keys in keys_by_host.items()}
+    vault = {"path": str(folder / "vault" / "vault.db")}
+    hosts = {name: {"keyops_keys": keys, "keyops_vault": vault} for name, keys in keys_by_host.items()}
     (folder / "inventory.json").write_text(json.dumps({"all": {"hosts": {**hosts, "ca1": {}}, "vars": local}}))
     tasks = [
         {"include_role": {"name": "keyops.lifecycle.certify", "tasks_from": "crls.yml"}},
@@ -81,6 +86,19 @@ def test_each_ca_is_asked_once_and_no_host_fails(tmp_path: Path) -> None:
         assert text in output
     assert output.count("The CA certificate") == output.count("CN=unused expires at") == 1
     assert "correct horse" not in output
+
+
+def test_a_ca_on_another_host_gets_the_vaults_notes(tmp_path: Path) -> None:
+    ca = create_ca_without_crl(tmp_path / "ca")
+    der = ssl.PEM_cert_to_DER_cert(next(ca.folder.glob("ca-records/*/issued/*")).read_text())
+    with open_vault({"backend": "sqlite", "path": str(tmp_path / "vault" / "vault.db")}) as vault:
+        key_notes.add_certificates(vault, [key_notes.parse_certificate("web1", der)])
+        key_notes.add_revocations(vault, {hashlib.sha256(der).hexdigest(): "issuer"})
+
+    output = run_play(tmp_path, {"web1": [build_key("a", ca)]})
+
+    assert "web1 has 1" in output and "cannot renew its CRL: No CRL is signed" in output
+    assert not list(ca.folder.glob("ca-records/*/crl.*"))
 
 
 def test_the_strategy_free(tmp_path: Path) -> None:

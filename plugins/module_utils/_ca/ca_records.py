@@ -37,10 +37,25 @@ except ImportError as error:
     record_missing_library(error)
 
 KEY_COMPROMISE = "keyCompromise"
-REASONS = (KEY_COMPROMISE, "cessationOfOperation")
+_HOLD = "certificateHold"
+#: The reasons of the first format, which is written whenever it suffices, because release 1.0.0 reads no other.
+_FIRST_REASONS = (KEY_COMPROMISE, "cessationOfOperation")
+#: The reasons of RFC 5280 section 5.3.1 that revoke, and "" for an entry without one.
+REASONS = (
+    *_FIRST_REASONS,
+    _HOLD,
+    "",
+    "unspecified",
+    "cACompromise",
+    "affiliationChanged",
+    "superseded",
+    "privilegeWithdrawn",
+    "aACompromise",
+)
 CRL_PEM = "crl.pem"
 CRL_DER = "crl.der"
-_FORMAT = "keyops-revoked/1"
+_FIRST_FORMAT = "keyops-revoked/1"
+_FORMAT = "keyops-revoked/2"
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
 #: In seconds. It is long because all hosts of a play may use one CA at once.
 _LOCK_TIMEOUT = 300.0
@@ -50,12 +65,24 @@ _BATCH_SIZE = 256
 
 @dataclass(frozen=True)
 class Revocation:
-    """One revoked certificate; ``serial`` is in hexadecimal."""
+    """One revoked certificate; ``serial`` is in hexadecimal. An imported one may have no ``key_id`` or ``reason``."""
 
     serial: str
     key_id: str
     reason: str
     revoked_at: str
+
+    def merge(self, other: Revocation) -> Revocation:
+        """Combine two revocations of one certificate.
+
+        The earlier date applies, and so does its reason, except that ``keyCompromise`` replaces any other reason, and
+        any reason replaces a hold.
+        """
+        first, second = sorted((self, other), key=lambda revocation: revocation.revoked_at)
+        reason = first.reason
+        if second.reason == KEY_COMPROMISE or first.reason == _HOLD:
+            reason = second.reason
+        return Revocation(self.serial, self.key_id or other.key_id, reason, first.revoked_at)
 
 
 class Records:
@@ -100,7 +127,18 @@ class Records:
         """Return whether the CA has a CRL, or has recorded a certificate or a revocation."""
         if os.path.lexists(os.path.join(self.path, CRL_PEM)):
             return True
-        return bool(self._list_files("issued", ".pem") or self._list_files("revoked", ".json"))
+        return self._has_file("issued", ".pem") or self._has_file("revoked", ".json")
+
+    def warn_if_new(self, check_mode: bool) -> list[str]:
+        """Return a warning if nothing is recorded yet. Call this before the first record is written."""
+        if self.is_in_use():
+            return []
+        action = "would be created" if check_mode else "were created"
+        return [
+            f"New records of a CA {action} in {self.path}. If this CA has been used before, restore its records before "
+            "you publish a CRL, which would lack the earlier revocations. Keep the directory between runs and back it "
+            "up; in AWX or CI, set the CA's option records to a persistent directory"
+        ]
 
     @contextlib.contextmanager
     def open_file(self, name: str) -> Iterator[int | None]:
@@ -151,7 +189,8 @@ class Records:
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
-            content = canonical.dumps({"format": _FORMAT, **asdict(revocation)})
+            version = _FIRST_FORMAT if revocation.reason in _FIRST_REASONS else _FORMAT
+            content = canonical.dumps({"format": version, **asdict(revocation)})
             files.append(safe_files.NewFile(path, content, 0o644))
         safe_files.replace_all(files)
 
@@ -162,6 +201,21 @@ class Records:
             revocation = _read_revocation(os.path.join(self.path, "revoked", name))
             revocations[revocation.serial] = revocation
         return revocations
+
+    def _has_file(self, subdirectory: str, suffix: str) -> bool:
+        """Return whether a subdirectory has a file with this suffix, without listing all of it."""
+        path = os.path.join(self.path, subdirectory)
+        try:
+            with os.scandir(path) as entries:
+                return any(entry.name.endswith(suffix) for entry in entries)
+        except FileNotFoundError:
+            return False
+        except OSError as error:
+            raise safe_directories.explain_error(error, path) from error
+
+    def list_noted(self) -> list[str]:
+        """Return the paths of the certificates for whose missing revocation a CRL was withheld."""
+        return [os.path.join(self.path, "noted", name) for name in self._list_files("noted", ".pem")]
 
     def _list_files(self, subdirectory: str, suffix: str) -> list[str]:
         """Return the sorted names of the files with this suffix in a subdirectory, which may be missing."""
@@ -199,9 +253,12 @@ def _build_lock_error(_subject: str, holder: str) -> FileError:
 def _read_revocation(path: str) -> Revocation:
     """Read one revocation file, or raise StateError if it is damaged."""
     try:
-        value = canonical.load_object(safe_files.read_file(path), _FORMAT, _FIELDS)
+        content = safe_files.read_file(path)
+        is_first_format = _FIRST_FORMAT.encode() in content
+        value = canonical.load_object(content, _FIRST_FORMAT if is_first_format else _FORMAT, _FIELDS)
+        reasons = _FIRST_REASONS if is_first_format else REASONS
         times.parse(value["revoked_at"])
-        if value["reason"] not in REASONS or int(value["serial"], 16) <= 0:
+        if value["reason"] not in reasons or int(value["serial"], 16) <= 0:
             raise FormatError("its reason or serial number is invalid")
     except (FormatError, ValueError) as error:
         raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error

@@ -63,7 +63,7 @@ class Crl:
         file = safe_files.read_existing(self.path, _MAX_SIZE)
         try:
             self._current = x509.load_pem_x509_crl(file.content) if file else None
-            self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._current or ()}
+            self._entries = {f"{entry.serial_number:x}": read_reason(entry) for entry in self._current or ()}
         except ValueError as error:
             raise StateError(f"{self.path} is damaged: remove it and run again") from error
 
@@ -101,8 +101,8 @@ class Crl:
         is_fresh = crl_dates.is_fresh(get_utc_time(self._current, "next_update"), self._days)
         return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
-    def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
-        """Sign a new CRL, and replace its PEM and DER files."""
+    def write(self, revocations: Mapping[str, Revocation], key: Any, imported_number: int) -> None:
+        """Sign a new CRL with a number above the current and the imported one, and replace its PEM and DER files."""
         now = times.now()
         entries = [_build_entry(revocation) for revocation in revocations.values()]
         builder = x509.CertificateRevocationListBuilder(self._ca.chain[0].subject, revoked_certificates=entries)
@@ -115,7 +115,7 @@ class Crl:
         builder = builder.add_extension(self._ca.build_key_identifier(), critical=False)
 
         # The time keeps the numbers increasing even if the last CRL was lost.
-        number = max(int(now.timestamp()), self._read_number() + 1)
+        number = max(int(now.timestamp()), read_number(self._current) + 1, imported_number + 1)
         builder = builder.add_extension(x509.CRLNumber(number), critical=False)
 
         signed = certificate_signature.sign(builder, key)
@@ -132,25 +132,28 @@ class Crl:
         if revocations and not self.find_unlisted(revocations):
             revocation_index.update(self._records, revocations.values())
 
-    def _read_number(self) -> int:
-        """Return the current CRL number, or 0 if there is none."""
-        if self._current is not None:
-            for extension in self._current.extensions:
-                if isinstance(extension.value, x509.CRLNumber):
-                    return extension.value.crl_number
-        return 0
+
+def read_number(crl: x509.CertificateRevocationList | None) -> int:
+    """Return the number of a CRL, or 0 if there is none."""
+    if crl is not None:
+        for extension in crl.extensions:
+            if isinstance(extension.value, x509.CRLNumber):
+                return extension.value.crl_number
+    return 0
 
 
-def _read_reason(entry: x509.RevokedCertificate) -> str | None:
-    """Return the revocation reason of a CRL entry, or None."""
+def read_reason(entry: x509.RevokedCertificate) -> str:
+    """Return the revocation reason of a CRL entry, or "" if it has none."""
     for extension in entry.extensions:
         if isinstance(extension.value, x509.CRLReason):
             return extension.value.reason.value
-    return None
+    return ""
 
 
 def _build_entry(revocation: Revocation) -> x509.RevokedCertificate:
     """Build the CRL entry for a revoked certificate, with its serial number, revocation date and reason."""
     builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
     builder = builder.revocation_date(times.parse(revocation.revoked_at))
-    return builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False).build()
+    if revocation.reason:
+        builder = builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False)
+    return builder.build()

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 _HEAD_SIZE = 4096
 _PEM_BEGIN = b"-----BEGIN X509 CRL-----"
 _UTC_TIME = 0x17
+_GENERALIZED_TIME = 0x18
 
 
 def is_fresh(next_update: datetime.datetime, days: int) -> bool:
@@ -47,6 +48,20 @@ def read_fresh_next_update(ca: CertificateAuthority, records: Records, days: int
     if issuer.whole == ca.chain[0].subject.public_bytes() and is_fresh(next_update, days):
         return next_update
     return None
+
+
+def read_issuer(head: bytes) -> bytes | None:
+    """Return the DER of the issuer's name if these bytes begin a DER CRL of any version; else None."""
+    try:
+        signed_part = _strip_sequence_header(_strip_sequence_header(head))
+        first = der.read_first(signed_part)
+        offset = len(first.whole) if first.tag == der.INTEGER else 0  # version 1 omits the version
+        offset += len(der.read_first(signed_part, offset).whole)
+        issuer = der.read_first(signed_part, offset)
+        this_update = der.read_first(signed_part, offset + len(issuer.whole))
+    except FormatError:
+        return None
+    return issuer.whole if this_update.tag in (_UTC_TIME, _GENERALIZED_TIME) else None
 
 
 def _read_head(records: Records, name: str) -> bytes:

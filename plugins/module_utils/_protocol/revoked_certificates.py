@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -28,5 +29,5 @@ class CrlResult(TypedDict):
     serials: list[str]
 
 
-#: The relay from the host is the error class to report if a row has failed.
-REVOKE: Step[None, str, RevocationRow] = Step(None)
+#: The relay from the host is ``NOTES_NEEDED``, or the error class to report if a row has failed.
+REVOKE: Step[Notes | None, str, RevocationRow] = Step(None)

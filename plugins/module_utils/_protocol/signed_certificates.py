@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -28,4 +29,5 @@ class Options(CaOptions, UrlOptions):
     on_refusal: str
 
 
-SIGN: Step[None, None, IssuedRow] = Step(None)
+#: The relay from the host is ``NOTES_NEEDED`` or None.
+SIGN: Step[Notes | None, str, IssuedRow] = Step(None)

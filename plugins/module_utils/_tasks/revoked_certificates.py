@@ -5,7 +5,8 @@
 
 1. A certificate belongs to the CA if its signature verifies; no record is needed. If none does, nothing else happens.
 2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
-3. The revocations are recorded, and then the CRL is written. The key is loaded only if a new CRL is due.
+3. The revocations are recorded, and then the CRL is written, unless it would undo a revocation (_ca/crl_update.py).
+   The key is loaded only if a new CRL is due.
 
 A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due;
 with ``create_crl: false``, only for a CA that is in use.
@@ -25,13 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
     Records,
     Revocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import CrlUpdate, NotesNeeded
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
     IssuerRefused,
     KeyopsError,
     OptionError,
+    StateError,
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -41,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
 
 try:
     from cryptography import x509
@@ -67,12 +70,15 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     extra: Mapping[str, object] = {}
     changed = False
     error_class = IssuerRefused.__name__
+    warnings: list[str] = []
     if revocable or (not certificates and _needs_crl(task.params, ca)):
         try:
-            changed, newly_listed, extra = _revoke(task, ca, revocable)
+            changed, newly_listed, extra = _revoke(task, ca, revocable, warnings)
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for certificate in revocable:
                 rows[certificate] = build_row(certificate, "revoked", changed=certificate.serial_number in new_serials)
+        except NotesNeeded:
+            return FlowResult(False, [], relay=NOTES_NEEDED)
         except KeyopsError as error:
             if not certificates:
                 raise
@@ -82,7 +88,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
 
     results = [rows[certificate] for certificate in certificates]
     days = task.params.get("days")
-    warnings = [] if days is None else ca.list_expiry_warnings(days, times.now())
+    if days is not None:
+        warnings += ca.list_expiry_warnings(days, times.now())
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
 
 
@@ -119,9 +126,12 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 
 
 def _revoke(
-    task: HostTask[protocol.Options], ca: CertificateAuthority, certificates: Sequence[x509.Certificate]
+    task: HostTask[protocol.Options],
+    ca: CertificateAuthority,
+    certificates: Sequence[x509.Certificate],
+    warnings: list[str],
 ) -> tuple[bool, list[Revocation], protocol.CrlResult]:
-    """Record the revocations, and issue a new CRL if one is due.
+    """Record the revocations, issue a new CRL if one is due, and add to ``warnings``.
 
     Returns:
         Whether the CRL changed, the revocations that are new in it, and the module's return values about the CRL.
@@ -141,26 +151,30 @@ def _revoke(
             if unchanged is not None:
                 return False, [], unchanged
 
-        crl = Crl(ca, records, params["crl_days"])
-        revocations = records.read_revocations()
-        new = _list_new_revocations(records, revocations, certificates, params["reason"])  # 2
-        for revocation in new:
-            revocations[revocation.serial] = revocation
+        update = CrlUpdate(ca, records, params)
+        update.add(_list_revocations(records, certificates, params["reason"]))  # 2
+        update.plan(task.read_relay(protocol.REVOKE), task.check_mode)
+        unlisted = update.crl.find_unlisted(update.revocations)
+        creation_warnings = records.warn_if_new(task.check_mode)
+        _apply(task, ca, update)  # 3
 
-        crl.check_complete(revocations)
-        unlisted = crl.find_unlisted(revocations)
-        is_due = crl.is_due(revocations)
-        if is_due:  # 3
-            with personal_keys.open_keys(params, ["key"]) as (key,):
-                ca.check_key(key)
-                if not task.check_mode:
-                    records.add_revocations(new)
-                    crl.write(revocations, key)
-        if not task.check_mode:
-            crl.update_index(revocations)
-
+    warnings += creation_warnings + update.warnings
+    if update.refusal:
+        # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
+        raise StateError(". ".join([update.refusal, *update.warnings]))
     serials = [revocation.serial for revocation in unlisted]
-    return is_due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": serials}
+    return update.is_due, unlisted, {"crl": update.crl.path, "next_update": update.crl.next_update, "serials": serials}
+
+
+def _apply(task: HostTask[protocol.Options], ca: CertificateAuthority, update: CrlUpdate) -> None:
+    """Check the CA's key if a CRL is due, and write the records and the CRL, except in check mode."""
+    with contextlib.ExitStack() as stack:
+        key = None
+        if update.is_due:
+            (key,) = stack.enter_context(personal_keys.open_keys(task.params, ["key"]))
+            ca.check_key(key)
+        if not task.check_mode:
+            update.apply(key)
 
 
 def _describe_current_crl(ca: CertificateAuthority, records: Records, days: int) -> protocol.CrlResult | None:
@@ -172,13 +186,8 @@ def _describe_current_crl(ca: CertificateAuthority, records: Records, days: int)
     return {"crl": os.path.join(records.path, CRL_PEM), "next_update": times.format_time(next_update), "serials": []}
 
 
-def _list_new_revocations(
-    records: Records, existing: Mapping[str, Revocation], certificates: Sequence[x509.Certificate], reason: str
-) -> list[Revocation]:
-    """Return the revocations to record. For ``keyCompromise``, include all recorded certificates of the same keys.
-
-    ``keyCompromise`` replaces another reason and keeps its date; nothing replaces ``keyCompromise``.
-    """
+def _list_revocations(records: Records, certificates: Sequence[x509.Certificate], reason: str) -> list[Revocation]:
+    """Return the requested revocations. For ``keyCompromise``, include all recorded certificates of the same keys."""
     key_id_by_serial = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in certificates}
     if any(certificate.serial_number <= 0 for certificate in certificates):
         raise IssuerRefused("a CRL cannot list a serial number that is not positive; replace the CA")
@@ -189,11 +198,4 @@ def _list_new_revocations(
                 key_id_by_serial[serial] = key_id
 
     now = times.format_time(times.now())
-    revocations = []
-    for serial, key_id in key_id_by_serial.items():
-        previous = existing.get(serial)
-        if previous is None:
-            revocations.append(Revocation(serial, key_id, reason, now))
-        elif previous.reason not in (reason, KEY_COMPROMISE):
-            revocations.append(Revocation(serial, key_id, reason, previous.revoked_at))
-    return revocations
+    return [Revocation(serial, key_id, reason, now) for serial, key_id in key_id_by_serial.items()]

@@ -5,7 +5,8 @@
 
 1. Before anything is signed, every CSR is checked against the CA's limits (_ca/authority.py) and against the keys that
    were revoked as compromised. Check mode stops here.
-2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due.
+2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due. A CRL that would
+   undo a revocation is withheld with a warning (_ca/crl_update.py).
 
 If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
 if the CRL is due, or their index (_ca/revocation_index.py) is not current.
@@ -22,7 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority imp
     build_url_extensions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import (
+    CrlUpdate,
+    NotesNeeded,
+    require_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     record_missing_library,
@@ -32,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
 
 try:
     from cryptography import x509
@@ -43,51 +49,71 @@ except ImportError as error:
 class _Revocations:
     """The CA's revocations as an issuance needs them. Use it while the records are locked."""
 
-    def __init__(self, ca: CertificateAuthority, records: Records, crl_days: int) -> None:
+    def __init__(
+        self, task: HostTask[protocol.Options], ca: CertificateAuthority, records: Records, is_writable: bool
+    ) -> None:
         """Read the revocations unless the index suffices. Raise StateError if they are damaged or incomplete."""
-        self._ca = ca
         self._records = records
-        self._crl: Crl | None = None
-        is_fresh = not ca.may_sign_crls or crl_dates.read_fresh_next_update(ca, records, crl_days) is not None
-        if is_fresh and revocation_index.is_current(records):
+        self._update: CrlUpdate | None = None
+        self.warnings: list[str] = []
+        if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
             return
-
-        self._crl = Crl(ca, records, crl_days)
-        self._by_serial = records.read_revocations()
-        self._crl.check_complete(self._by_serial)
-        self._compromise_times = revocation_index.collect_compromise_times(self._by_serial.values())
+        self._update = CrlUpdate(ca, records, task.params)
+        if is_writable:
+            self._update.plan(task.read_relay(protocol.SIGN), task.check_mode)
+        else:
+            self._update.check_complete()
+        self.warnings += self._update.warnings
+        if self._update.refusal:
+            self.warnings.append(self._update.refusal)
+        self._compromise_times = revocation_index.collect_compromise_times(self._update.revocations.values())
 
     def find_compromise_time(self, key_id: str) -> str | None:
         """Return when a key was revoked as compromised, or None if it was not."""
-        if self._crl is None:
+        if self._update is None:
             return revocation_index.find_compromise_time(self._records, key_id)
         return self._compromise_times.get(key_id)
 
     def refresh_crl(self, key: Any) -> bool:
         """Sign a new CRL if one is due, update the index, and return whether the CRL has changed."""
-        if self._crl is None:
+        if self._update is None:
             return False
-        is_due = self._ca.may_sign_crls and self._crl.is_due(self._by_serial)
-        if is_due:
-            self._crl.write(self._by_serial, key)
-        self._crl.update_index(self._by_serial)
-        return is_due
+        self._update.apply(key)
+        return self._update.is_due and not self._update.refusal
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
+def _has_fresh_crl(ca: CertificateAuthority, records: Records, params: protocol.Options) -> bool:
+    """Return whether the CA's CRL is fresh, or the CA can have none."""
+    return not ca.may_sign_crls or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]) is not None
+
+
+def run(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     """Issue a certificate for each CSR with a CA key on this host, record it, and refresh the CRL if that is due."""
+    try:
+        return _issue(task)
+    except NotesNeeded:
+        return FlowResult(False, [], relay=NOTES_NEEDED)
+
+
+def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
+    """Do the module's work, or raise NotesNeeded before anything is signed."""
     params = task.params
     ca_settings.check_values(params)
     ca = ca_settings.load_ca(params)
     records = Records(params["records"], params["certificate"], ca.key_id)
     warnings = ca_settings.check_records(records, params)
-    writes_records = not (task.check_mode or warnings)
+    is_writable = not warnings
+    writes_records = is_writable and not task.check_mode
+    if is_writable and not _has_fresh_crl(ca, records, params):
+        require_notes(task.read_relay(protocol.SIGN))  # early, so that the key is not opened in both calls
+
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
         with records.locked() if writes_records else contextlib.nullcontext():
-            revocations = _Revocations(ca, records, params["crl_days"])
+            if is_writable:
+                warnings += records.warn_if_new(task.check_mode)
+            revocations = _Revocations(task, ca, records, is_writable)
             builders, errors = _prepare_certificates(ca, params, revocations)  # 1
-
             signed = {}
             if not task.check_mode:
                 for index, builder in builders.items():
@@ -101,7 +127,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
-    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings)
+    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings)
 
 
 def _prepare_certificates(

@@ -46,14 +46,17 @@ class RevocationStatus:
         newly_revoked: By digest, who revoked each certificate whose revocation the vault has not recorded yet:
             ``issuer`` or ``operator``.
         to_revoke: The PEM certificates to offer to the issuers for revocation.
+        to_confirm: The PEM certificates that the vault notes as revoked, to offer again to the user's own CAs, whose
+            records may have been lost since.
         done: A line for each revoked certificate.
-        by_hand: A line for each certificate in ``to_revoke``, in case the operator must have it revoked.
+        by_hand: A line for each certificate that is in ``to_revoke``, or whose revocation a CA failed to confirm.
         waiting: A line for each certificate that is not revoked until its key is replaced.
         self_signed: A line for each certificate that no CA can revoke.
     """
 
     newly_revoked: dict[str, str] = field(default_factory=dict)
     to_revoke: list[str] = field(default_factory=list)
+    to_confirm: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
     by_hand: list[str] = field(default_factory=list)
     waiting: list[str] = field(default_factory=list)
@@ -134,14 +137,14 @@ def group_by_status(
     result = RevocationStatus()
     for certificate in certificates:
         outcome = outcomes_by_digest.get(certificate.digest, {})
-        if certificate.digest in recorded:
+        is_noted = certificate.digest in recorded
+        is_revoked_by_issuer = outcome.get("state") == "revoked"
+        if is_revoked_by_issuer or _normalize_serial(certificate.description["serial"]) in serials:
             result.done.append(certificate.summary)
-        elif outcome.get("state") == "revoked":
-            result.newly_revoked[certificate.digest] = "issuer"
-            result.done.append(certificate.summary)
-        elif _normalize_serial(certificate.description["serial"]) in serials:
-            result.newly_revoked[certificate.digest] = "operator"
-            result.done.append(certificate.summary)
+            if not is_noted:
+                result.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
+        elif is_noted:
+            _add_noted(result, certificate, outcome, certificate.key_id in keys_in_use)
         elif certificate.description["self_signed"]:
             result.self_signed.append(certificate.summary)
         elif certificate.key_id in keys_in_use:
@@ -154,6 +157,34 @@ def group_by_status(
                 problem = "no issuer of the inventory can revoke it"
             result.by_hand.append(f"{certificate.summary}: {problem}")
     return result
+
+
+def _add_noted(status: RevocationStatus, certificate: Certificate, outcome: Mapping[str, Any], is_in_use: bool) -> None:
+    """Add a certificate that only the vault's note calls revoked. The note never brings a revocation forward."""
+    if is_in_use:
+        status.waiting.append(f"{certificate.summary}: the vault notes its revocation, but its CA was not asked again")
+        return
+    status.to_confirm.append(pem.write("CERTIFICATE", certificate.der).decode())
+    if outcome.get("state") == "failed":
+        problem = outcome.get("problem")
+        status.by_hand.append(
+            f"{certificate.summary}: the vault notes its revocation, but no CA confirms it: {problem}"
+        )
+    else:
+        status.done.append(certificate.summary)
+
+
+def record(vault: Vault, certificates: Iterable[Certificate], status: RevocationStatus) -> None:
+    """Note the new revocations in the vault.
+
+    Their certificates are stored first. Some are only in archive records, where a later CRL would not find them.
+    """
+    revoked = []
+    for certificate in certificates:
+        if certificate.digest in status.newly_revoked:
+            revoked.append(KnownCertificate(certificate.key_id, "", certificate.der))
+    key_notes.add_certificates(vault, revoked)
+    key_notes.add_revocations(vault, status.newly_revoked)
 
 
 def _normalize_serial(serial: str) -> str:

@@ -14,8 +14,12 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Issuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CrlContext,
+    Issuer,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 IssuerOption = Mapping[str, Any]
 
@@ -48,14 +52,17 @@ def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: 
     return upkeep
 
 
-def renew_crls(upkeep: Upkeep, issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, check_mode: bool) -> None:
+def renew_crls(
+    upkeep: Upkeep, issuers_by_key: Mapping[str, IssuerOption], vault: Vault | None, playbook_dir: str, check_mode: bool
+) -> None:
     """Renew the CRLs that are due, and add the outcome to ``upkeep``."""
+    context = CrlContext(vault, playbook_dir, check_mode, upkeep.warnings)
     for issuer, _keys in _group_keys(issuers_by_key):
         if issuer.needs_crl_task():
             upkeep.needs_task = True
             continue
         try:
-            path = issuer.renew_crl(playbook_dir, check_mode)
+            path = issuer.renew_crl(context)
         except KeyopsError as error:
             upkeep.errors[str(issuer.settings["certificate"])] = build_error_row(error)
             continue

@@ -77,7 +77,7 @@ def _look_after_issuers(state: RotationState) -> None:
     if not state.progress.is_first or state.criteria.compromised:
         return
 
-    issuer_upkeep.renew_crls(state.upkeep, issuers, state.playbook_dir, state.check_mode)
+    issuer_upkeep.renew_crls(state.upkeep, issuers, state.vault, state.playbook_dir, state.check_mode)
     state.warnings += state.upkeep.warnings
     state.progress.errors.update(state.upkeep.errors)
     state.progress.crls = state.upkeep.needs_task

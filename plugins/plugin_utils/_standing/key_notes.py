@@ -207,6 +207,22 @@ def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
+def read_revoked_certificates(vault: Vault) -> list[bytes]:
+    """Return the DER of the stored certificates that the vault notes as revoked. No other certificate is read."""
+    digests = {path.removeprefix(paths.REVOKED) for path in paging.walk_paths(vault, paths.REVOKED)}
+    if not digests:
+        return []
+    digest_parts = {digest[:_KEY_DIGITS] for digest in digests}
+    all_paths = paging.walk_paths(vault, paths.KNOWN_CERTIFICATES)
+    note_paths = (path for path in all_paths if path[-_KEY_DIGITS:] in digest_parts)
+    certificates = set()
+    for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
+        certificate = _decode_certificate(note["host"], note["certificate"])
+        if certificate and canonical.hash_bytes(certificate.der) in digests:
+            certificates.add(certificate.der)
+    return sorted(certificates)
+
+
 def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
     """Record in the vault that certificates are revoked.
 

@@ -97,6 +97,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "changed": changed,
         "results": [item.build_row() for item in keys_to_remove],
         "to_revoke": revoked.to_revoke,
+        "to_confirm": revoked.to_confirm,
         "left": revoked.list_remaining_steps(),
         "lines": compromise_report.format_sections(sections),
     }
@@ -122,7 +123,14 @@ def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> Ta
         raise OptionError(f"rebuilt: {task.params['host']} is not retired")
     if state == host_states.RETIRED:
         _record_host_state(task, host_states.REBUILT)
-    return {"changed": state == host_states.RETIRED, "results": [], "to_revoke": [], "left": [], "lines": []}
+    return {
+        "changed": state == host_states.RETIRED,
+        "results": [],
+        "to_revoke": [],
+        "to_confirm": [],
+        "left": [],
+        "lines": [],
+    }
 
 
 def _read_search(params: protocol.Options, state: host_states.HostState) -> SearchResult:
@@ -166,7 +174,7 @@ def _record_revocations(
             if certificate.digest in status.newly_revoked:
                 event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
         task.log.write(ending_keys.ACTION, "success", event_keys)
-        key_notes.add_revocations(vault, status.newly_revoked)
+        revocations.record(vault, certificates, status)
     return status
 
 

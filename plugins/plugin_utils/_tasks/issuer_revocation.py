@@ -29,6 +29,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not certificates:
         return {"changed": False, "results": []}
 
-    context = IssuerContext(None, task.playbook_dir, task.call, check_mode=task.check_mode)
+    context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
     return add_warnings(result, context.warnings)

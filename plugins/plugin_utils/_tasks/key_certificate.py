@@ -108,7 +108,10 @@ def run(
     warnings = inspection.warnings
     for plan in plans:
         if plan.needs_issuer:
-            warnings += registry.load(plan.issuer).warn_of_unknown_host(task.hosts)
+            issuer = registry.load(plan.issuer)
+            warnings += issuer.warn_of_unknown_host(task.hosts)
+            if task.check_mode:
+                warnings += issuer.predict_warnings(task.playbook_dir)
     if not task.check_mode:
         context = IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
         plans = _call_issuers(plans, context)  # 4

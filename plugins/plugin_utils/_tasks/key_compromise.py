@@ -98,6 +98,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "fleet": fleet,
         "affected_hosts": _list_affected_hosts(task, key_ids, searches),
         "to_revoke": revoked.to_revoke,
+        "to_confirm": revoked.to_confirm,
         "left": remaining_steps,
         "lines": lines,
     }
@@ -301,7 +302,7 @@ def _record_revocations(
             if certificate.digest in status.newly_revoked:
                 event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
         _log_compromise(task, event_keys, params["reason"])
-        key_notes.add_revocations(task.vault, status.newly_revoked)
+        revocations.record(task.vault, certificates, status)
     return status
 
 

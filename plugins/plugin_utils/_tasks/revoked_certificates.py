@@ -13,14 +13,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
     read_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed."""
     certificates = read_certificates(task.params["certificates"])
+    warnings: list[str] = []
     try:
-        reply = task.call(protocol.REVOKE, None)
+        reply = revocation_notes.call_ca(
+            lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings
+        )
     except HostFailed as error:
         rows = [build_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error
@@ -30,4 +34,4 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         distinct_problems = dict.fromkeys(problems)
         message = f"not all certificates are revoked: {'; '.join(distinct_problems)}"
         raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
-    return dict(reply.raw)
+    return add_warnings(reply.raw, warnings)

@@ -4,6 +4,7 @@
 ---
 # Takes __keyops_revocations, a list of {issuer, certificates, reason}. Sets __keyops_revoked, one row for each distinct
 # certificate: {digest, state, changed, problem}. An issuer's failure is in the rows and does not fail the play.
+# A CA compares its records with __keyops_revocation_vault, or else with keyops_vault.
 - name: Clear the results of earlier revocations
   ansible.builtin.set_fact:
     __keyops_revocation_attempts: []

@@ -28,15 +28,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
 
 
-def revoke(params: Options, certificates: Sequence[str], reason: str, check_mode: bool) -> TaskResult:
+def revoke(params: Options, certificates: Sequence[str], reason: str, context: CrlContext) -> TaskResult:
     """Revoke those of the PEM certificates that the CA has issued, and return a module result with a row for each.
 
     Raises:
         KeyopsError: The CA's certificate cannot be used.
     """
-    outcome = _run_revocation(params, certificates, reason, check_mode)
+    outcome = _run_revocation(params, certificates, reason, context)
     result = {"changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings, **outcome.extra}
     problems = [row["problem"] or "" for row in outcome.results if row["state"] == "failed"]
     if not problems:
@@ -45,7 +46,7 @@ def revoke(params: Options, certificates: Sequence[str], reason: str, check_mode
     return {**result, "failed": True, "msg": message, "error_class": outcome.relay}
 
 
-def renew(settings: Mapping[str, Any], playbook_dir: str, check_mode: bool) -> str | None:
+def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
     """Sign a new CRL if one is due, and return its path; else None.
 
     Of several concurrent callers, one signs. A CA without a directory of records gets no CRL: if the records are lost
@@ -55,7 +56,7 @@ def renew(settings: Mapping[str, Any], playbook_dir: str, check_mode: bool) -> s
         KeyopsError: A due CRL cannot be signed, or the CRL at ``crl_url`` cannot be checked.
     """
     try:
-        params, _warnings = issuer_settings.read_ca_options(settings, playbook_dir)
+        params, _warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
         ca = ca_settings.load_ca(params)
     except KeyopsError as error:
         if not settings.get("crl_url"):
@@ -65,9 +66,10 @@ def renew(settings: Mapping[str, Any], playbook_dir: str, check_mode: bool) -> s
     try:
         if not _is_crl_due(params, ca):
             return None
-        outcome = _run_revocation(params, [], "cessationOfOperation", check_mode)
+        outcome = _run_revocation(params, [], "cessationOfOperation", context)
     except KeyopsError as error:
         raise authority_checks.explain_error(error, params, "cannot renew its CRL") from error
+    context.warnings.extend(outcome.warnings)
     # Another process may have signed it while this one waited for the lock.
     return str(outcome.extra["crl"]) if outcome.changed else None
 
@@ -84,11 +86,12 @@ def _is_crl_due(params: Options, ca: CertificateAuthority) -> bool:
 
 
 def _run_revocation(
-    params: Options, certificates: Sequence[str], reason: str, check_mode: bool
+    params: Options, certificates: Sequence[str], reason: str, context: CrlContext
 ) -> FlowResult[str, RevocationRow]:
     """Run the module revoked_certificates in this process."""
     # Not at the top: a run with nothing to sign does not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
 
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the CA's key
     options = revocation_protocol.Options(
@@ -104,6 +107,11 @@ def _run_revocation(
         days=None,
     )
     try:
-        return revoked_certificates.run(HostTask(options, check_mode))
+        return revocation_notes.call_ca(
+            lambda notes: revoked_certificates.run(HostTask(options, context.check_mode, relay=notes)),
+            context.vault,
+            context.check_mode,
+            context.warnings,
+        )
     except OSError as error:
         raise safe_directories.explain_error(error, "the CA's records") from error

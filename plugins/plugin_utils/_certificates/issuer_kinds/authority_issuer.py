@@ -18,6 +18,7 @@ from typing import ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -34,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
+    CrlContext,
     Issuer,
     IssuerContext,
     IssuerStatus,
@@ -72,12 +74,18 @@ class AuthorityIssuer(Issuer):
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
 
         csrs = [order["request"] for order in orders]
         params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
         context.warnings.extend(warnings)
 
-        outcome = run_flow(signed_certificates.run, HostTask(params))
+        outcome = revocation_notes.call_ca(
+            lambda notes: run_flow(signed_certificates.run, HostTask(params, relay=notes)),
+            context.vault,
+            context.check_mode,
+            context.warnings,
+        )
         if isinstance(outcome, FlowResult):
             return {"results": outcome.results, "warnings": outcome.warnings}
         return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
@@ -87,7 +95,16 @@ class AuthorityIssuer(Issuer):
         settings = issuer_settings.select(self.settings, _options.CA)
         params, warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
         context.warnings.extend(warnings)
-        return authority_crls.revoke(params, certificates, reason, context.check_mode)
+        crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode, context.warnings)
+        return authority_crls.revoke(params, certificates, reason, crl_context)
+
+    def predict_warnings(self, playbook_dir: str) -> list[str]:
+        if "host" in self.settings:
+            return []
+        params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+        ca = ca_settings.load_ca(params)
+        records = Records(params["records"], params["certificate"], ca.key_id)
+        return ca_settings.check_records(records, params) or records.warn_if_new(check_mode=True)
 
     def needs_tasks(self) -> bool:
         settings = issuer_settings.require_dictionary(self.settings)
@@ -121,7 +138,7 @@ class AuthorityIssuer(Issuer):
             return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
         return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)))
 
-    def renew_crl(self, playbook_dir: str, check_mode: bool) -> str | None:
+    def renew_crl(self, context: CrlContext) -> str | None:
         if self.needs_crl_task():
             return None
-        return authority_crls.renew(self.settings, playbook_dir, check_mode)
+        return authority_crls.renew(self.settings, context)

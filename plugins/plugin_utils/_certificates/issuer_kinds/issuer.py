@@ -70,6 +70,16 @@ class IssuerContext:
 
 
 @dataclass(frozen=True)
+class CrlContext:
+    """The parts of the task that an issuer needs to sign a CRL. They mean the same as in ``IssuerContext``."""
+
+    vault: Any
+    playbook_dir: str
+    check_mode: bool
+    warnings: list[str] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
 class IssuerStatus:
     """What the controller knows about a CA's own certificate.
 
@@ -177,7 +187,11 @@ class Issuer(ABC):
         """Return when the CA's own certificate expires, if the controller has it, with a warning if that is soon."""
         return IssuerStatus()
 
-    def renew_crl(self, playbook_dir: str, check_mode: bool) -> str | None:
+    def predict_warnings(self, playbook_dir: str) -> list[str]:
+        """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""
+        return []
+
+    def renew_crl(self, context: CrlContext) -> str | None:
         """Sign a new CRL if this collection keeps the CA's CRL and one is due, and return its path; else None."""
         return None
 

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_or
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CrlContext,
     CheckContext,
     IssuerContext,
     IssuerStatus,
@@ -65,7 +66,7 @@ def inspect_issuer(issuer: dict, playbook_dir: str, now: datetime.datetime) -> I
 
 
 def renew_crl(issuer: dict, playbook_dir: str, check_mode: bool) -> str | None:
-    return registry.load(issuer).renew_crl(playbook_dir, check_mode)
+    return registry.load(issuer).renew_crl(CrlContext(None, playbook_dir, check_mode))
 
 
 def order(ca: CaFiles, issuer: dict) -> issuing.IssuerReply:

@@ -1,0 +1,18 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare how the controller passes the vault's notes of revocations to a CA. All of it is public."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+#: The relay from a CA that must sign a CRL and has done nothing yet. The controller repeats the call with the notes.
+NOTES_NEEDED = "notes needed"
+
+
+class Notes(TypedDict):
+    """The relay to a CA. A task without a vault sends none."""
+
+    #: The unexpired PEM certificates, of any CA, that the vault notes as revoked; None if they are not read yet.
+    certificates: list[str] | None

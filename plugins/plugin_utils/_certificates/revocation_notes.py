@@ -1,0 +1,56 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Give a CA the vault's notes of revocations, which are read only if the CA is about to sign a CRL.
+
+The CA decides what follows from them (module_utils/_ca/crl_update.py). It receives only certificates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED, Notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+OutcomeT = TypeVar("OutcomeT")
+
+
+def call_ca(
+    call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, warnings: list[str]
+) -> OutcomeT:
+    """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome."""
+    if vault is None:
+        return call(None)
+    outcome = call(Notes(certificates=None))
+    if getattr(outcome, "relay", None) != NOTES_NEEDED:  # a failure has no relay
+        return outcome
+
+    if isinstance(vault, EmptyVault) and not check_mode:
+        warnings.append(
+            "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes. "
+            "Correct the path before you publish the CRL"
+        )
+    certificates = []
+    for der in key_notes.read_revoked_certificates(vault):
+        if _is_unexpired(der):
+            certificates.append(pem.write("CERTIFICATE", der).decode())
+    return call(Notes(certificates=certificates))
+
+
+def _is_unexpired(der: bytes) -> bool:
+    """Return whether a client could still accept a certificate."""
+    try:
+        description = describe.describe_certificate(certificate_reading.read_tolerantly(der, ""))
+    except FormatError:
+        return False
+    not_after = description["not_after"]
+    return not not_after or not_after >= times.format_time(times.now())
