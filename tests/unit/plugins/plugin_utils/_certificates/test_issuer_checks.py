@@ -33,8 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_or
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CrlContext,
     CheckContext,
+    CrlContext,
     IssuerContext,
     IssuerStatus,
 )
