@@ -3,7 +3,7 @@
 
 """Publish and remove the files of ACME HTTP-01 challenges (RFC 8555 section 8.3).
 
-The files are public, and acme_ordering.py checks their names. The web server's user may own the webroot, so a link at
+The files are public, and acme_challenges.py checks their names. The web server's user may own the webroot, so a link at
 a file's name is replaced and never followed.
 """
 

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Determine which archived keys stay safe if RSA and ECDH are broken: those whose shares have the post-quantum layer.
 
 A share that is stored without that layer is called *exposed* here, although it is still encrypted with RSA or ECDH.

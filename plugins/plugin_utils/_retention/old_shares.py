@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Select the shares that a decision may destroy: those without a post-quantum layer, or all replaced ones.
 
 The decision's purpose is ``protect`` in the first case, and ``retire`` in the second.

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Find the old shares that other shares have replaced, and the successors who hold those.
 
 A single agent's successor is recognized by the digest of the share's values, which a handover does not change. If a

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Find the handover and release statements that contain encrypted shares, by default without a post-quantum layer.
 
 Such a statement is needed until the change of agents is complete for each of its shares. The succession itself is

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """The controller side of key_certificate: have certificates issued, validate them, and install them on the host.
 
 1. The host sends its CSRs and certificates. A CSR that differs from the task's options goes to no issuer: otherwise

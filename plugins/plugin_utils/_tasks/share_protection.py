@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Add the post-quantum layer to the shares that are in the vault without it. This runs only on the controller.
 
 1. Every record lists its agents' shares. Those of agents with a ``post_quantum_certificate`` need the layer.

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Take an ACME order from a CSR to its certificate (RFC 8555 section 7.4).
 
 - A key that may not sign is never submitted: an ACME server would issue a signing certificate for it.

@@ -1,3 +1,7 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
 """Run the two steps of ACME issuance. The caller publishes the challenges between them.
 
 Each order has its own timeout and its own error, so one name's problem never stops another order.
