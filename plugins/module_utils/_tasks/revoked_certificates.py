@@ -47,7 +47,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocat
 
 try:
     from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
 
@@ -56,16 +55,20 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
     certificates = read_certificates(task.params["certificates"])
     ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
-    issued = [certificate for certificate in certificates if ca.has_signed(certificate)]  # 1
-
-    rows = {certificate: build_row(certificate, "unknown") for certificate in certificates}
-    revocable = []
-    for certificate in issued:
-        if _read_key_id(certificate) == ca.key_id:
-            problem = "a CA cannot revoke itself; remove it from the trust stores"
-            rows[certificate] = build_row(certificate, "failed", problem)
+    rows = {}
+    revocable = {}
+    for der in certificates:
+        try:
+            certificate = x509.load_der_x509_certificate(der)
+        except (ValueError, x509.InvalidVersion):
+            rows[der] = build_row(der, "unknown", "the library cryptography cannot parse it, so no CA can be verified")
+            continue
+        if not ca.has_signed(certificate):  # 1
+            rows[der] = build_row(der, "unknown")
+        elif _read_key_id(certificate) == ca.key_id:
+            rows[der] = build_row(der, "failed", "a CA cannot revoke itself; remove it from the trust stores")
         else:
-            revocable.append(certificate)
+            revocable[der] = certificate
 
     extra: Mapping[str, object] = {}
     changed = False
@@ -73,20 +76,20 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     warnings: list[str] = []
     if revocable or (not certificates and _needs_crl(task.params, ca)):
         try:
-            changed, newly_listed, extra = _revoke(task, ca, revocable, warnings)
+            changed, newly_listed, extra = _revoke(task, ca, list(revocable.values()), warnings)
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
-            for certificate in revocable:
-                rows[certificate] = build_row(certificate, "revoked", changed=certificate.serial_number in new_serials)
+            for der, certificate in revocable.items():
+                rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
         except NotesNeeded:
             return FlowResult(False, [], relay=NOTES_NEEDED)
         except KeyopsError as error:
             if not certificates:
                 raise
-            for certificate in revocable:
-                rows[certificate] = build_row(certificate, "failed", str(error))
+            for der in revocable:
+                rows[der] = build_row(der, "failed", str(error))
             error_class = type(error).__name__
 
-    results = [rows[certificate] for certificate in certificates]
+    results = [rows[der] for der in certificates]
     days = task.params.get("days")
     if days is not None:
         warnings += ca.list_expiry_warnings(days, times.now())
@@ -100,24 +103,22 @@ def _needs_crl(params: protocol.Options, ca: CertificateAuthority) -> bool:
     return ca.may_sign_crls and Records(params["records"], params["certificate"], ca.key_id).is_in_use()
 
 
-def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
-    """Return the first certificate of each PEM text, or raise OptionError."""
+def read_certificates(texts: Sequence[str]) -> list[bytes]:
+    """Return the DER of the first certificate of each PEM text, or raise OptionError."""
     certificates = []
     for index, text in enumerate(texts):
         try:
             first = pem.read_contents(text, pem.CERTIFICATE)[0]
-            certificates.append(x509.load_der_x509_certificate(first))
-        except (FormatError, ValueError) as error:
+            identity.key_id_of_certificate(first)  # only checks the structure, and accepts more than cryptography
+        except FormatError as error:
             raise OptionError(f"certificates[{index}]: it is not a certificate in PEM; give its text") from error
+        certificates.append(first)
     return certificates
 
 
-def build_row(
-    certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False
-) -> RevocationRow:
+def build_row(der: bytes, state: str, problem: str | None = None, changed: bool = False) -> RevocationRow:
     """Return the item of ``results`` that reports a certificate's revocation state."""
-    digest = canonical.hash_bytes(certificate.public_bytes(Encoding.DER))
-    return {"digest": digest, "state": state, "changed": changed, "problem": problem}
+    return {"digest": canonical.hash_bytes(der), "state": state, "changed": changed, "problem": problem}
 
 
 def _read_key_id(certificate: x509.Certificate) -> str:

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 try:
     from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
@@ -96,6 +97,11 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
 
     try:
         return [x509.load_pem_x509_certificate(pem.encode()).public_key() for pem in certificates]
+    except UnsupportedAlgorithm as error:
+        raise VaultError(
+            f"the library cryptography cannot verify the algorithm of a CA at {mount}, so it is unknown whether that "
+            "engine has issued the certificate; upgrade the library on the controller"
+        ) from error
     except ValueError as error:
         raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
 

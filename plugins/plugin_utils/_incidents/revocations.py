@@ -155,6 +155,8 @@ def group_by_status(
                 problem = outcome.get("problem")
             else:
                 problem = "no issuer of the inventory can revoke it"
+                if outcome.get("problem"):
+                    problem += f" ({outcome['problem']})"
             result.by_hand.append(f"{certificate.summary}: {problem}")
     return result
 

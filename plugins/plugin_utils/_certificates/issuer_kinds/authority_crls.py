@@ -64,7 +64,7 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
         raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
 
     try:
-        if not _is_crl_due(params, ca):
+        if not _is_crl_due(params, ca, context.warnings):
             return None
         outcome = _run_revocation(params, [], "cessationOfOperation", context)
     except KeyopsError as error:
@@ -74,11 +74,18 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
     return str(outcome.extra["crl"]) if outcome.changed else None
 
 
-def _is_crl_due(params: Options, ca: CertificateAuthority) -> bool:
-    """Return whether the CA needs a CRL, and has none that is fresh."""
+def _is_crl_due(params: Options, ca: CertificateAuthority, warnings: list[str]) -> bool:
+    """Return whether the CA needs a CRL, and has none that is fresh. Warn if it publishes one and has no records."""
     ca_settings.check_crl_days(params["crl_days"])
     records = Records(params["records"], params["certificate"], ca.key_id)
-    if not ca.may_sign_crls or not records.exists():
+    if not ca.may_sign_crls:
+        return False
+    if not records.exists():
+        if params["crl_url"]:
+            warnings.append(
+                f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, "
+                "restore them; in AWX or CI, set the CA's option records to a persistent directory"
+            )
         return False
     if crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
         return False

@@ -271,8 +271,10 @@ def test_only_a_due_crl_needs_the_key_and_the_records(ca: CaFiles, monkeypatch: 
 
 
 def test_an_unused_ca_gets_no_records(ca: CaFiles) -> None:
-    assert renew_crl(build_issuer(ca, crl_url=CRL_URL), "/", False) is None
+    context = CrlContext(None, "/", False)
+    assert registry.load(build_issuer(ca, crl_url=CRL_URL)).renew_crl(context) is None
     assert not (ca.folder / "ca-records").exists()
+    assert "so its CRL is not renewed" in context.warnings[0]
 
 
 def test_one_of_many_workers_signs(ca: CaFiles, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,6 +18,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from renewing import Roles
+from scripted_acme import run_module
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
@@ -275,6 +276,16 @@ def test_a_certificate_from_java_8_is_replaced_only_on_request(web: Web, part: s
     assert web.certificate.read_text() == text
     web.rotate(force=True)
     assert "cannot parse" not in web.provision()
+
+
+def test_a_certificate_from_java_8_does_not_stop_other_revocations(web: Web, tmp_path: Path) -> None:
+    web.provision()
+    earlier_ca = authority(tmp_path / "earlier")
+    earlier = signed_by_openssl(earlier_ca, authorities.create_csr(tmp_path, "old", *SERVER))
+    certificates = [encode_like_java_8(earlier, earlier_ca), web.certificate.read_text()]
+    issuer = {"authority": {"key": str(web.ca.key), "certificate": str(web.ca.certificate)}}
+    result = run_module("issuer_revocation", issuer=issuer, certificates=certificates, reason="keyCompromise")
+    assert [row["state"] for row in result["results"]] == ["unknown", "revoked"]
 
 
 def test_a_certificate_from_java_8_still_shows_that_its_key_signs(scene: story.Scene, tmp_path: Path) -> None:
