@@ -10,10 +10,6 @@
     tasks_from: revoke.yml
   vars:
     __keyops_revocation_vault: "{{ __keyops_officer_vault }}"
-    __keyops_offers: >-
-      {{ ['issuer'] | product(__keyops_all_issuers) | batch(1) | map('items2dict', 0, 1)
-         | map('combine', {'certificates': __keyops_to_revoke, 'reason': __keyops_revocation_reason}) | list }}
     __keyops_revocations: >-
-      {{ __keyops_offers | selectattr('issuer.authority', 'defined') | map('combine', {'certificates': __keyops_to_revoke + __keyops_to_confirm}) | list
-         + __keyops_offers | rejectattr('issuer.authority', 'defined') | list }}
+      {{ __keyops_all_issuers | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason) }}
   when: (__keyops_to_revoke + __keyops_to_confirm) | length > 0

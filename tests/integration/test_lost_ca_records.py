@@ -19,6 +19,7 @@ from estate import Estate
 from outside import key_id
 from renewing import Roles
 
+from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
@@ -161,10 +162,25 @@ def test_an_outdated_backup_is_completed_from_the_published_crl(site, tmp_path):
     shutil.copy(site.find_crl(), tmp_path / "published")
     shutil.rmtree(site.records)
     (tmp_path / "backup").rename(site.records)
+    assert WITHHELD in str(site.rotate("www"))
     with pytest.raises(HostFailed, match=WITHHELD):
-        site.refresh(crl_days=7)
+        site.refresh()
     shutil.copy(tmp_path / "published", site.ca.folder)
-    assert site.refresh(crl_days=7)["changed"] and site.is_revoked("stolen")
+    assert site.refresh()["changed"] and site.is_revoked("stolen")
+
+
+def test_an_idle_rotation_names_the_revocation_that_missing_records_lack(lost):
+    with pytest.raises(HostFailed, match=WITHHELD):
+        lost.refresh(create_crl=False)
+    shutil.rmtree(lost.records)
+    assert WITHHELD in str(lost.rotate("www", check_mode=True))
+    assert not lost.records.exists()
+
+
+def test_a_mistyped_issuer_is_asked_to_confirm():
+    issuers = [{"authority": {}}, {"authorty": {}}, {"acme": {}}]
+    offers = revocation_offers(issuers, ["new"], ["noted"], "keyCompromise")
+    assert [offer["certificates"] for offer in offers] == [["new", "noted"], ["new", "noted"], ["new"]]
 
 
 def test_compromise_does_not_report_what_only_the_vault_notes(site):
@@ -203,9 +219,10 @@ def test_notes_of_expired_and_foreign_certificates_withhold_nothing(lost, tmp_pa
     assert lost.refresh()["changed"]
 
 
-def test_the_notes_are_read_only_for_a_due_crl(site, monkeypatch):
+def test_the_same_notes_are_read_again_only_for_a_due_crl(site, monkeypatch):
     site.provision("stolen")
     site.compromise("stolen")
+    assert not site.refresh()["changed"]
     monkeypatch.setattr(key_notes, "read_revoked_certificates", pytest.fail)
     site.provision("www")
     assert not site.rotate("www").get("failed")

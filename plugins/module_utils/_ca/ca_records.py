@@ -54,6 +54,7 @@ REASONS = (
 )
 CRL_PEM = "crl.pem"
 CRL_DER = "crl.der"
+_COMPARED_NOTES = "compared-notes"
 _FIRST_FORMAT = "keyops-revoked/1"
 _FORMAT = "keyops-revoked/2"
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
@@ -212,6 +213,21 @@ class Records:
             return False
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
+
+    def has_new_notes(self, digest: str) -> bool:
+        """Return whether the vault's notes with this digest have yet to be compared with writable records."""
+        if not digest:
+            return False
+        try:
+            self.check_writable()
+        except FileError:  # the CRL is another user's or another tool's, and this process could not correct it
+            return False
+        compared = safe_files.read_existing(os.path.join(self.path, _COMPARED_NOTES))
+        return compared is None or compared.content != digest.encode()
+
+    def mark_notes_compared(self, digest: str) -> None:
+        """Record that no revocation in the vault's notes with this digest is missing. A restored backup resets it."""
+        safe_files.replace(safe_files.NewFile(os.path.join(self.path, _COMPARED_NOTES), digest.encode(), 0o644))
 
     def list_noted(self) -> list[str]:
         """Return the paths of the certificates for whose missing revocation a CRL was withheld."""

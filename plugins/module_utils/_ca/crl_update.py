@@ -4,7 +4,7 @@
 """Bring a CA's CRL up to date without undoing a revocation. Every CRL is signed through this file.
 
 1. The records must have every entry of the current CRL.
-2. The vault's notes are requested only if a CRL is due.
+2. The vault's notes are requested only if a CRL is due, or they have changed since the last comparison.
 3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
 4. If they still lack one, the CRL is withheld. New revocations are recorded nevertheless, so that lost ones can be
    repeated one by one.
@@ -34,7 +34,7 @@ except ImportError as error:
 
 
 class NotesNeeded(Exception):
-    """A CRL is due, and the controller has not sent the vault's notes yet. Nothing was recorded or signed."""
+    """The controller has not sent the vault's notes yet. Nothing was recorded or signed."""
 
 
 def require_notes(notes: Notes | None) -> Sequence[str]:
@@ -44,6 +44,11 @@ def require_notes(notes: Notes | None) -> Sequence[str]:
     if notes["certificates"] is None:
         raise NotesNeeded
     return notes["certificates"]
+
+
+def has_new_notes(records: Records, notes: Notes | None) -> bool:
+    """Return whether the vault has notes that were never compared with these records, as after a restored backup."""
+    return notes is not None and records.has_new_notes(notes["digest"])
 
 
 class CrlUpdate:
@@ -67,6 +72,7 @@ class CrlUpdate:
         self.warnings: list[str] = []
         self._changed_serials: set[str] = set()
         self._imported_number = 0
+        self._new_notes_digest = ""
         self._unrecorded: list[x509.Certificate] = []
 
     def add(self, revocations: Iterable[Revocation]) -> int:
@@ -88,13 +94,18 @@ class CrlUpdate:
     def plan(self, notes: Notes | None, check_mode: bool) -> None:
         """Decide whether a CRL is due and may be signed. Nothing is written. Raise StateError or NotesNeeded."""
         self.check_complete()  # 1
-        self.is_due = self._ca.may_sign_crls and self.crl.is_due(self.revocations)
-        if not self.is_due:
+        if not self._ca.may_sign_crls:
+            return
+        self.is_due = self.crl.is_due(self.revocations)
+        if notes and has_new_notes(self._records, notes):
+            self._new_notes_digest = notes["digest"]
+        if not self.is_due and not self._new_notes_digest:
             return
 
         noted = require_notes(notes)  # 2
         unrecorded = noted_revocations.find_unrecorded(self._ca, self._records, noted, self.revocations)
         if unrecorded or self.crl.next_update is None:  # 3
+            self.is_due = True
             self._import_earlier_crls(unrecorded, check_mode)
         self._unrecorded = [item for item in unrecorded if f"{item.serial_number:x}" not in self.revocations]
         if self._unrecorded:  # 4
@@ -110,6 +121,8 @@ class CrlUpdate:
         if self.is_due:
             self.crl.write(self.revocations, key, self._imported_number)
         self.crl.update_index(self.revocations)
+        if self._new_notes_digest:
+            self._records.mark_notes_compared(self._new_notes_digest)
 
     def _import_earlier_crls(self, noted: Iterable[x509.Certificate], check_mode: bool) -> None:
         """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""

@@ -75,7 +75,7 @@ def explain(records: Records, certificates: Sequence[x509.Certificate], ca_direc
         f"No CRL is signed, because it would make revoked certificates valid again: the vault notes the revocation of "
         f"{', '.join(names)}, which the CA's records lack. Restore {records.path} from a backup, or copy the last "
         f"published CRL to {ca_directory}, and run again. If both are lost, revoke each certificate again: repeat the "
-        f"playbook compromise or retire_host, or give {records.path}/noted/SERIAL.pem to the module "
+        f"playbook compromise for its key, or give {records.path}/noted/SERIAL.pem to the module "
         "revoked_certificates. If a note is forged or mistaken, rename that file to SERIAL.dismissed"
     )
 

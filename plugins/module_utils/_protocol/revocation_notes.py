@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-#: The relay from a CA that must sign a CRL and has done nothing yet. The controller repeats the call with the notes.
+#: The relay from a CA that must compare its records and has done nothing yet. The controller then sends the notes.
 NOTES_NEEDED = "notes needed"
 
 
@@ -16,3 +16,5 @@ class Notes(TypedDict):
 
     #: The unexpired PEM certificates, of any CA, that the vault notes as revoked; None if they are not read yet.
     certificates: list[str] | None
+    #: Changes with each new note. Empty if there is none, or if the notes matter only for a due CRL.
+    digest: str

@@ -9,7 +9,7 @@
    The key is loaded only if a new CRL is due.
 
 A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due;
-with ``create_crl: false``, only for a CA that is in use.
+with ``create_crl: false``, only for a CA that is in use, or that the vault shows to have been in use.
 """
 
 from __future__ import annotations
@@ -18,7 +18,12 @@ import contextlib
 import os
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_settings,
+    crl_dates,
+    noted_revocations,
+    revocation_index,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
     CRL_PEM,
@@ -26,7 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
     Records,
     Revocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import CrlUpdate, NotesNeeded
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import (
+    CrlUpdate,
+    NotesNeeded,
+    has_new_notes,
+    require_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -53,6 +63,14 @@ except ImportError as error:
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
+    try:
+        return _process_certificates(task)
+    except NotesNeeded:
+        return FlowResult(False, [], relay=NOTES_NEEDED)
+
+
+def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
+    """Do the module's work, or raise NotesNeeded before anything is recorded."""
     certificates = read_certificates(task.params["certificates"])
     ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
     rows = {}
@@ -74,14 +92,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     changed = False
     error_class = IssuerRefused.__name__
     warnings: list[str] = []
-    if revocable or (not certificates and _needs_crl(task.params, ca)):
+    if revocable or (not certificates and _needs_crl(task, ca)):
         try:
             changed, newly_listed, extra = _revoke(task, ca, list(revocable.values()), warnings)
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for der, certificate in revocable.items():
                 rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
-        except NotesNeeded:
-            return FlowResult(False, [], relay=NOTES_NEEDED)
         except KeyopsError as error:
             if not certificates:
                 raise
@@ -96,11 +112,21 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
 
 
-def _needs_crl(params: protocol.Options, ca: CertificateAuthority) -> bool:
+def _needs_crl(task: HostTask[protocol.Options], ca: CertificateAuthority) -> bool:
     """Return whether a task without certificates must examine the CA's CRL."""
+    params = task.params
     if params.get("create_crl", True):
         return True
-    return ca.may_sign_crls and Records(params["records"], params["certificate"], ca.key_id).is_in_use()
+    if not ca.may_sign_crls:
+        return False
+    records = Records(params["records"], params["certificate"], ca.key_id)
+    if records.is_in_use():
+        return True
+
+    notes = task.read_relay(protocol.REVOKE)
+    if not has_new_notes(records, notes):
+        return False
+    return bool(noted_revocations.find_unrecorded(ca, records, require_notes(notes), ()))
 
 
 def read_certificates(texts: Sequence[str]) -> list[bytes]:
@@ -147,14 +173,15 @@ def _revoke(
         raise FileError(f"{error}. Set records of the CA to a writable directory") from error
 
     with contextlib.nullcontext() if task.check_mode else records.locked():
-        if not certificates:
+        notes = task.read_relay(protocol.REVOKE)
+        if not certificates and not has_new_notes(records, notes):
             unchanged = _describe_current_crl(ca, records, params["crl_days"])
             if unchanged is not None:
                 return False, [], unchanged
 
         update = CrlUpdate(ca, records, params)
         update.add(_list_revocations(records, certificates, params["reason"]))  # 2
-        update.plan(task.read_relay(protocol.REVOKE), task.check_mode)
+        update.plan(notes, task.check_mode)
         unlisted = update.crl.find_unlisted(update.revocations)
         creation_warnings = records.warn_if_new(task.check_mode)
         _apply(task, ca, update)  # 3

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Give a CA the vault's notes of revocations, which are read only if the CA is about to sign a CRL.
+"""Give a CA the vault's notes of revocations, which are read only if the CA asks for them.
 
 The CA decides what follows from them (module_utils/_ca/crl_update.py). It receives only certificates.
 """
@@ -24,13 +24,25 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 OutcomeT = TypeVar("OutcomeT")
 
 
+def compute_digest(vault: Vault | None) -> str:
+    """Return the digest by which a CA recognizes the notes that it has compared already, or "" without any."""
+    return "" if vault is None else key_notes.compute_revocations_digest(vault)
+
+
 def call_ca(
-    call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, warnings: list[str]
+    call: Callable[[Notes | None], OutcomeT],
+    vault: Vault | None,
+    check_mode: bool,
+    warnings: list[str],
+    digest: str = "",
 ) -> OutcomeT:
-    """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome."""
+    """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome.
+
+    Without a ``digest`` from ``compute_digest``, the CA asks only if a CRL is due.
+    """
     if vault is None:
         return call(None)
-    outcome = call(Notes(certificates=None))
+    outcome = call(Notes(certificates=None, digest=digest))
     if getattr(outcome, "relay", None) != NOTES_NEEDED:  # a failure has no relay
         return outcome
 
@@ -43,7 +55,7 @@ def call_ca(
     for der in key_notes.read_revoked_certificates(vault):
         if _is_unexpired(der):
             certificates.append(pem.write("CERTIFICATE", der).decode())
-    return call(Notes(certificates=certificates))
+    return call(Notes(certificates=certificates, digest=digest))
 
 
 def _is_unexpired(der: bytes) -> bool:

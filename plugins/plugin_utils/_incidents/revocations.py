@@ -76,7 +76,8 @@ class RevocationStatus:
         if not self.by_hand:
             return []
         remedy = "then give their serial numbers as keyops_revoked_by_hand"
-        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}."]
+        other = "Where the report names an issuer's error, correct that and run again instead."
+        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}. {other}"]
 
 
 def read_certificates(

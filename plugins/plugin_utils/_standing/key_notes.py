@@ -207,6 +207,12 @@ def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
+def compute_revocations_digest(vault: Vault) -> str:
+    """Return a digest that changes with each new note of a revocation, or "" if there is none. No note is read."""
+    note_paths = sorted(paging.walk_paths(vault, paths.REVOKED))
+    return canonical.hash_bytes("\n".join(note_paths).encode()) if note_paths else ""
+
+
 def read_revoked_certificates(vault: Vault) -> list[bytes]:
     """Return the DER of the stored certificates that the vault notes as revoked. No other certificate is read."""
     digests = {path.removeprefix(paths.REVOKED) for path in paging.walk_paths(vault, paths.REVOKED)}

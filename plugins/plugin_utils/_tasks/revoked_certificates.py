@@ -21,9 +21,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed."""
     certificates = read_certificates(task.params["certificates"])
     warnings: list[str] = []
+    digest = revocation_notes.compute_digest(task.vault)
     try:
         reply = revocation_notes.call_ca(
-            lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings
+            lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings, digest
         )
     except HostFailed as error:
         rows = [build_row(certificate, "failed", str(error)) for certificate in certificates]

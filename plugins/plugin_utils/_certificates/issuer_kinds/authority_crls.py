@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
 
@@ -64,9 +64,11 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
         raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
 
     try:
-        if not _is_crl_due(params, ca, context.warnings):
+        if not _needs_attention(params, ca, context):
             return None
-        outcome = _run_revocation(params, [], "cessationOfOperation", context)
+        has_records = Records(params["records"], params["certificate"], ca.key_id).exists()
+        create_crl = has_records and bool(params["crl_url"])
+        outcome = _run_revocation(params, [], "cessationOfOperation", context, create_crl)
     except KeyopsError as error:
         raise authority_checks.explain_error(error, params, "cannot renew its CRL") from error
     context.warnings.extend(outcome.warnings)
@@ -74,31 +76,30 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
     return str(outcome.extra["crl"]) if outcome.changed else None
 
 
-def _is_crl_due(params: Options, ca: CertificateAuthority, warnings: list[str]) -> bool:
-    """Return whether the CA needs a CRL, and has none that is fresh. Warn if it publishes one and has no records."""
+def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
+    """Return whether a CRL is due or the vault has new notes. Warn if the CA publishes a CRL and has no records."""
     ca_settings.check_crl_days(params["crl_days"])
-    records = Records(params["records"], params["certificate"], ca.key_id)
     if not ca.may_sign_crls:
         return False
-    if not records.exists():
-        if params["crl_url"]:
-            warnings.append(
-                f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, "
-                "restore them; in AWX or CI, set the CA's option records to a persistent directory"
-            )
-        return False
-    if crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
+    records = Records(params["records"], params["certificate"], ca.key_id)
+    if params["crl_url"] and not records.exists():
+        context.warnings.append(
+            f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, restore "
+            "them; in AWX or CI, set the CA's option records to a persistent directory"
+        )
+    if records.has_new_notes(revocation_notes.compute_digest(context.vault)):
+        return True
+    if not records.exists() or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
         return False
     return bool(params["crl_url"]) or records.is_in_use()
 
 
 def _run_revocation(
-    params: Options, certificates: Sequence[str], reason: str, context: CrlContext
+    params: Options, certificates: Sequence[str], reason: str, context: CrlContext, create_crl: bool = True
 ) -> FlowResult[str, RevocationRow]:
     """Run the module revoked_certificates in this process."""
     # Not at the top: a run with nothing to sign does not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
 
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the CA's key
     options = revocation_protocol.Options(
@@ -110,7 +111,7 @@ def _run_revocation(
         crl_days=params["crl_days"],
         certificates=list(certificates),
         reason=reason,
-        create_crl=True,
+        create_crl=create_crl,
         days=None,
     )
     try:
@@ -119,6 +120,7 @@ def _run_revocation(
             context.vault,
             context.check_mode,
             context.warnings,
+            revocation_notes.compute_digest(context.vault),
         )
     except OSError as error:
         raise safe_directories.explain_error(error, "the CA's records") from error

@@ -52,6 +52,7 @@ class AuthorityIssuer(Issuer):
 
     kind = "authority"
     options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
+    has_own_records = True
 
     def identify(self) -> str:
         if "host" in self.settings:

@@ -101,6 +101,8 @@ class Issuer(ABC):
     options: ClassVar[ArgumentSpec]
     #: Whether the issuer leaves each certificate in a file on the host, instead of returning it.
     replies_in_files: ClassVar[bool] = False
+    #: Whether this collection keeps the CA's revocations, in files that may be lost.
+    has_own_records: ClassVar[bool] = False
 
     def __init__(self, settings: Any) -> None:
         self.settings = settings

@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which certificates each issuer is asked to revoke."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: revocation_offers
+short_description: Decide which certificates each issuer is asked to revoke
+version_added: 1.1.0
+description:
+  - The playbooks C(compromise) and C(retire_host) use this filter. Its result contains the issuers' secrets.
+author: keyops.lifecycle maintainers (@keyops)
+positional: to_revoke, to_confirm, reason
+options:
+  _input:
+    description: The issuers, each like C(keyops_issuer).
+    type: list
+    elements: dict
+    required: true
+  to_revoke:
+    description: The PEM certificates that every issuer gets.
+    type: list
+    elements: str
+    required: true
+  to_confirm:
+    description: The PEM certificates that the vault notes as revoked. Only a CA whose records can be lost gets them.
+    type: list
+    elements: str
+    required: true
+  reason:
+    description: The revocation reason.
+    type: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Revoke at the host's issuer
+  keyops.lifecycle.issuer_revocation:
+    issuer: "{{ offer.issuer }}"
+    certificates: "{{ offer.certificates }}"
+    reason: "{{ offer.reason }}"
+  vars:
+    offer: >-
+      {{ [keyops_issuer]
+         | keyops.lifecycle.revocation_offers(incident.to_revoke, incident.to_confirm, 'keyCompromise') | first }}
+"""
+
+RETURN = r"""
+_value:
+  description: For each issuer, the options C(issuer), C(certificates) and C(reason) of its revocation.
+  type: list
+  elements: dict
+"""
+
+from collections.abc import Callable, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+
+
+def revocation_offers(
+    issuers: Sequence[object], to_revoke: Sequence[str], to_confirm: Sequence[str], reason: str
+) -> list[dict[str, object]]:
+    """Return the options of the module issuer_revocation for each issuer."""
+    offers: list[dict[str, object]] = []
+    for issuer in issuers:
+        certificates = list(to_revoke)
+        if _may_have_lost_records(issuer):
+            certificates.extend(to_confirm)
+        offers.append({"issuer": issuer, "certificates": certificates, "reason": reason})
+    return offers
+
+
+def _may_have_lost_records(issuer: object) -> bool:
+    try:
+        return registry.load(issuer).has_own_records
+    except OptionError:  # it may be meant as such a CA; issuer_revocation then names the mistake
+        return True
+
+
+class FilterModule:
+    """Register the filter with Ansible."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"revocation_offers": revocation_offers}
