@@ -17,7 +17,7 @@ warm := python tests/tools/preload.py
 no_hang := -o faulthandler_timeout=1200 -o faulthandler_exit_on_timeout=true
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
-with_leak_hunt := static docs ansible-lint unit-host
+with_leak_hunt := static unit-host ansible-lint docs
 # The longest first.
 side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
 at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment

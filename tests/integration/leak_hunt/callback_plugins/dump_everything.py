@@ -20,10 +20,17 @@ class CallbackModule(CallbackBase):
     CALLBACK_NAME = "dump_everything"
     CALLBACK_NEEDS_ENABLED = True
 
-    def v2_on_any(self, *args, **kwargs):
-        line = json.dumps([_dumped(item) for item in (*args, *kwargs.values())], default=repr)
-        with open(os.environ["LEAK_HUNT_DUMP"], "a", encoding="utf-8") as dump:
-            dump.write(line + "\n")
+
+def _dump_event(_callback, *args, **kwargs):
+    line = json.dumps([_dumped(item) for item in (*args, *kwargs.values())], default=repr)
+    with open(os.environ["LEAK_HUNT_DUMP"], "a", encoding="utf-8") as dump:
+        dump.write(line + "\n")
+
+
+# The one method that receives all events is deprecated, so each event's own method is replaced.
+for _name in dir(CallbackBase):
+    if _name.startswith("v2_") and _name != "v2_on_any":
+        setattr(CallbackModule, _name, _dump_event)
 
 
 def _dumped(item):
