@@ -275,7 +275,8 @@ def _cluster(scene: story.Scene) -> Iterator[Cluster]:
         cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "8760h"}})
         cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "8760h", "key_type": "ec"})
         trier = PermissionTester(cluster, "pki")
-        for command in re.findall(r"^bao (.*)$", blocks("console")[0].replace("\\\n", " "), re.MULTILINE):
+        (roles,) = [block for block in blocks("console") if "bao write pki/roles/" in block]
+        for command in re.findall(r"^bao (.*)$", roles.replace("\\\n", " "), re.MULTILINE):
             done = trier.bao(trier.root, *shlex.split(command))
             assert done.code == 0, done.errors
         cluster.root("POST", "pki/roles/everything", {"allow_any_name": True, "key_type": "any"})
