@@ -34,15 +34,18 @@ def call_ca(
     vault: Vault | None,
     check_mode: bool,
     warnings: list[str],
-    digest: str = "",
+    digest: str | None = None,
 ) -> OutcomeT:
     """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome.
 
-    Without a ``digest`` from ``compute_digest``, the CA asks only if a CRL is due.
+    Without a ``digest`` from ``compute_digest``, the CA asks only if a CRL is due. An empty one means that the vault
+    has no notes, so that one call is enough.
     """
     if vault is None:
         return call(None)
-    outcome = call(Notes(certificates=None, digest=digest))
+    if digest == "" and not isinstance(vault, EmptyVault):
+        return call(Notes(certificates=[], digest=""))
+    outcome = call(Notes(certificates=None, digest=digest or ""))
     if getattr(outcome, "relay", None) != NOTES_NEEDED:  # a failure has no relay
         return outcome
 
@@ -55,7 +58,7 @@ def call_ca(
     for der in key_notes.read_revoked_certificates(vault):
         if _is_unexpired(der):
             certificates.append(pem.write("CERTIFICATE", der).decode())
-    return call(Notes(certificates=certificates, digest=digest))
+    return call(Notes(certificates=certificates, digest=digest or ""))
 
 
 def _is_unexpired(der: bytes) -> bool:

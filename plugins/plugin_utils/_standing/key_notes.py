@@ -207,6 +207,11 @@ def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
+def has_revocations(vault: Vault) -> bool:
+    """Return whether the vault notes any revocation."""
+    return bool(vault.list(paths.REVOKED, limit=1))
+
+
 def compute_revocations_digest(vault: Vault) -> str:
     """Return a digest that changes with each new note of a revocation, or "" if there is none. No note is read."""
     note_paths = sorted(paging.walk_paths(vault, paths.REVOKED))

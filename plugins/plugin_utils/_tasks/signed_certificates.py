@@ -10,12 +10,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Issue certificates on the CA's host."""
     warnings: list[str] = []
+    has_notes = task.vault is not None and key_notes.has_revocations(task.vault)
+    digest = None if has_notes else ""
     reply = revocation_notes.call_ca(
-        lambda notes: task.call(protocol.SIGN, notes), task.vault, task.check_mode, warnings
+        lambda notes: task.call(protocol.SIGN, notes), task.vault, task.check_mode, warnings, digest
     )
     return add_warnings(reply.raw, warnings)
