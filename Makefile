@@ -13,8 +13,8 @@ run := tests/tools/with-env
 newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt; } | sort -V | tail -1)
 # Modules and ansible-playbook start at once. The story, and the leak hunt, which watches and kills them, start them as users do.
 warm := python tests/tools/preload.py
-# A test that has not ended after 20 minutes fails with a traceback of where it waits.
-no_hang := -o faulthandler_timeout=1200 -o faulthandler_exit_on_timeout=true
+# A test that has not ended after 40 minutes fails with a traceback of where it waits. Beside the other stages, the longest takes 15.
+no_hang := -o faulthandler_timeout=2400 -o faulthandler_exit_on_timeout=true
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
 with_leak_hunt := static unit-host ansible-lint docs
