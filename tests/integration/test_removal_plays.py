@@ -15,6 +15,7 @@ import pytest
 import removal_site
 import story
 import yaml
+from authorities import authority
 from removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
@@ -131,6 +132,7 @@ def test_retire_host_revokes_after_its_checks_and_spares_a_delivered_key(site):
     site.remove_delivered(exports, rows)
     signing = site.declare("signing", "signature")
     key_id = site.host.run("private_key", keys=[signing])["results"][0]["key_id"]
+    site.ca = authority(site.directory / "public")
     site.certify(signing["key"], site.key_dir / "public-ca.pem")
 
     assert "destroy_unarchived: true" in _fail(site, RETIRE, "NotArchivedRefused", keyops_issuer=issuer)
