@@ -54,7 +54,7 @@ SAFE = {
             "writes the same keys under a new passphrase, and commits before it removes the copies"
         ),
     },
-    "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME},
+    "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME, "Records.mark_notes_compared": OWN_NAME},
     "module_utils/_ca/crl.py": {"Crl.write": OWN_NAME},
     "module_utils/_ca/revocation_index.py": {"update": OWN_NAME},
     "module_utils/_data/earlier_outcomes.py": {"remove": STATE, "write": STATE},

@@ -50,5 +50,6 @@ def require_dictionary(settings: object) -> Mapping[str, Any]:
 
 
 def select(settings: object, names: Collection[str]) -> dict[str, Any]:
-    """Return those of an issuer's unvalidated settings that have one of these names."""
-    return {name: value for name, value in require_dictionary(settings).items() if name in names}
+    """Return those of an issuer's unvalidated settings that have one of these names, without evaluating the others."""
+    given = require_dictionary(settings)
+    return {name: given[name] for name in names if name in given}

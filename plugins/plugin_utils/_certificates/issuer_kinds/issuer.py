@@ -203,11 +203,11 @@ def describe_unknown(given: Mapping[Any, object], known: Collection[str], noun: 
 
     A name is not quoted if it may be a part of a secret, as when YAML has split a passphrase at a comma.
     """
-    for name, value in given.items():
+    for name in given:  # reading a value evaluates its template, and an auditor may lack the secret
         if name in known:
             continue
         similar = difflib.get_close_matches(str(name), known, 1)
-        is_plain_name = _OPTION_NAME.fullmatch(str(name)) and (value is not None or similar)
+        is_plain_name = _OPTION_NAME.fullmatch(str(name)) and (given[name] is not None or similar)
         if not is_plain_name:
             return f"it has an unknown {noun} (check for a missing space after a colon, or missing quotes)"
         suggestion = f" (did you mean {similar[0]}?)" if similar else ""
