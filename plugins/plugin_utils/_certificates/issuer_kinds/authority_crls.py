@@ -49,11 +49,13 @@ def revoke(params: Options, certificates: Sequence[str], reason: str, context: C
 def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
     """Sign a new CRL if one is due, and return its path; else None.
 
-    Of several concurrent callers, one signs. A CA without a directory of records gets no CRL: if the records are lost
-    or elsewhere, an empty CRL would make revoked certificates valid again.
+    Of several concurrent callers, one signs. A CA without a directory of records gets no empty CRL, which would make
+    revoked certificates valid again if the records are lost or elsewhere. New notes in the vault are compared with the
+    records even if the CRL is fresh.
 
     Raises:
-        KeyopsError: A due CRL cannot be signed, or the CRL at ``crl_url`` cannot be checked.
+        KeyopsError: A due CRL cannot be signed, the records lack a noted revocation, or the CRL at ``crl_url`` cannot
+            be checked.
     """
     try:
         params, _warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
