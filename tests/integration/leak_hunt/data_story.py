@@ -53,7 +53,8 @@ def play(world: World) -> None:
 
 def _send(world: World, name: str) -> bytes:
     """Something secret, which openssl encrypts to a key of host1 and lays on host2."""
-    content = f"The owner's secret is {secrets.token_hex(16)}.".encode()
+    # All of it is random: the search looks for parts of a secret, so a common prefix would match the other message.
+    content = secrets.token_hex(24).encode()
     world.secrets.append(Secret(f"recovered {name}", content, "text"))
     world.belongs[f"recovered {name}"] = {f"host2 {FOLDER}/mail/{name}"}
     certificate = issue(world, world.fleet.root("host1") / f"etc/keyops/{name}.csr")
