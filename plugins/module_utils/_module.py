@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import (
     _masking,
     _options,
     _predictions,
+    _remedies,
     _supported,
     _vault_match,
 )
@@ -77,14 +78,14 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     task = HostTask(module.params, module.check_mode, module.params["step"], relay)
     outcome = run_flow(flow, task)
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **outcome)
+        return module.fail_json(invocation=invocation, **_remedies.attach(outcome))
 
     warnings = _supported.list_version_warnings("a host", _supported.HOSTS)
     warnings.extend(outcome.warnings)
     warnings.extend(_predictions.list_warnings())
     for warning in warnings:
         module.warn(warning)
-    return module.exit_json(invocation=invocation, **_build_module_result(module, outcome))
+    return module.exit_json(invocation=invocation, **_remedies.attach(_build_module_result(module, outcome)))
 
 
 def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:

@@ -31,7 +31,13 @@ from typing import Any, ClassVar, Protocol
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options, _supported
+from ansible_collections.keyops.lifecycle.plugins.module_utils import (
+    _masking,
+    _mistaken_secrets,
+    _options,
+    _remedies,
+    _supported,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DigestMismatch,
     FormatError,
@@ -45,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     batch_sizes,
+    host_remedies,
     id_file,
     validation,
     variable_names,
@@ -302,6 +309,7 @@ class LifecycleAction(ModuleRunner):
             if not self.fails_if_unreachable:
                 raise
             result = {"msg": f"the host is unreachable: {error}", "error_class": "HostError"}
+        host_remedies.offer_again(result.pop("remedies", None))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)
             raise HostFailed({**result, "failed": True})
@@ -394,7 +402,7 @@ class LifecycleAction(ModuleRunner):
         return result
 
     def _finish(self, result: TaskResult) -> TaskResult:
-        """Return the task's result for the user: with secrets masked, warnings added, and internal data removed."""
+        """Return the task's result for the user: with warnings and remedies, and without secrets or internal data."""
         if self.recorded:
             result = self._record_ids(result)
         internal = {"relay", "digest"}.difference(self.recorded)
@@ -407,7 +415,7 @@ class LifecycleAction(ModuleRunner):
             warnings += vault.warnings()
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
-        return result
+        return _remedies.attach(result)
 
 
 def _load_log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:

@@ -1,0 +1,44 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Remedies in a form that a program can follow (docs/reference/errors.md).
+
+Messages are nested and joined on their way to the user, so a remedy does not travel with its error. The code that words
+it calls ``offer``, and the task returns the remedies whose text has reached its result. Each task and each call on a
+host has its own process, and therefore its own offers.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+#: ``text``, ``action``, and the action's details.
+Remedy = dict[str, str]
+
+#: By text, the distinct remedies that this process has offered.
+_offers: dict[str, dict[str, Remedy]] = {}
+
+
+def offer(text: str, action: str, **details: str) -> str:
+    """Note what a part of a message asks the user to do, and return that text for use in the message.
+
+    Keep paths and IDs out of ``text`` if there can be many, because a result is searched once for each text.
+    """
+    remedy = {"text": text, "action": action, **details}
+    _offers.setdefault(text, {})[json.dumps(remedy)] = remedy
+    return text
+
+
+def attach(result: Mapping[str, object]) -> dict[str, object]:
+    """Return a result with the member ``remedies`` added if it contains the text of any, in the order of their texts."""
+    if not _offers:
+        return dict(result)
+
+    shown = json.dumps([value for name, value in result.items() if name != "invocation"], default=str)
+    positions = {text: shown.find(json.dumps(text)[1:-1]) for text in _offers}
+    remedies: list[Remedy] = []
+    for text in sorted(positions, key=positions.__getitem__):
+        if positions[text] >= 0:
+            remedies += _offers[text].values()
+    return {**result, "remedies": remedies} if remedies else dict(result)

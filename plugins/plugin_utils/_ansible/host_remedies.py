@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Take over the remedies that a module on a host has offered."""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
+
+_NAME = re.compile("[a-z_]+")
+#: Each text costs a search of the result, so a host cannot make the controller's work grow without a limit.
+_MAX_TEXTS = 100
+
+
+def offer_again(remedies: object) -> None:
+    """Offer a host's remedies on the controller, which builds the task's result from the host's messages.
+
+    A malformed one is ignored, because the message has its text. So are variables of a playbook: a host may name a
+    playbook, but never the keys or hosts that it acts on.
+    """
+    if not isinstance(remedies, list):
+        return
+    texts = set()
+    for remedy in filter(_is_well_formed, remedies):
+        texts.add(remedy["text"])
+        if len(texts) > _MAX_TEXTS:
+            return
+        _remedies.offer(**remedy)
+
+
+def _is_well_formed(remedy: object) -> bool:
+    if not isinstance(remedy, dict) or not remedy.get("text") or not remedy.get("action"):
+        return False
+    for name, value in remedy.items():
+        if not _NAME.fullmatch(name) or name.startswith("keyops_") or not isinstance(value, str):
+            return False
+    return True

@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run histories, and shrink the first that breaks a promise. ``make simulate`` calls this."""
+
+from __future__ import annotations
+
+import argparse
+import functools
+import gc
+import multiprocessing
+import os
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+
+import soak
+
+from simulation import history
+from simulation.history import Result
+
+
+def main() -> int:
+    """Return the exit status: 0 if every history has passed."""
+    parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
+    parser.add_argument("--histories", type=int, default=1, help="the first has the seed KEYOPS_SEED itself")
+    parser.add_argument("--steps", type=int, default=40, help="of each history")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--shrink", type=float, default=120, metavar="SECONDS", help="time limit; 0 does not shrink")
+    parser.add_argument("--keep-going", action="store_true", help="report every failure, and not only the first")
+    parser.add_argument("--replay", type=Path, metavar="FILE", help="run the commands in this file, and show each run")
+    arguments = parser.parse_args()
+
+    if arguments.replay:
+        result = history.replay(history.parse(arguments.replay.read_text()))
+        print(*result.trace, result.detail or "Every promise was kept.", sep="\n")
+        return int(result.promise is not None)
+    return _run_histories(arguments)
+
+
+def _run_histories(arguments: argparse.Namespace) -> int:
+    seeds = [soak.SEED, *(f"{soak.SEED}.{number}" for number in range(1, arguments.histories))]
+    counts: Counter[str] = Counter()
+    failures = 0
+    gc.freeze()
+    gc.set_threshold(100_000, 50, 100)
+    with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
+        for seed, result, seconds in pool.imap_unordered(functools.partial(_draw, length=arguments.steps), seeds):
+            counts += result.counts
+            print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({seconds:.0f} s)", flush=True)
+            if result.promise:
+                failures += 1
+                if not arguments.keep_going:
+                    pool.terminate()
+                _report(history.shrink(result, arguments.shrink))
+                if not arguments.keep_going:
+                    return 1
+
+    print("\nHow often each step, run, fault, remedy and check was exercised:")
+    print(*(f"{count:7} {name}" for name, count in sorted(counts.items())), sep="\n")
+    print(f"\n{len(seeds) - failures} of {len(seeds)} histories have passed.")
+    return int(failures > 0)
+
+
+def _draw(seed: str, length: int) -> tuple[str, Result, float]:
+    start = time.monotonic()
+    result = history.draw(seed, length)
+    return seed, result, time.monotonic() - start
+
+
+def _report(result: Result) -> None:
+    """Print a failing history in the form that ``--replay`` reads: what is not a command is a comment."""
+    lines = [f"#{line[1:]}" if line.startswith(" ") else line for line in result.trace]
+    lines += [f"# {line}" for line in result.detail.splitlines()]
+    print("", *lines, "", sep="\n", flush=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The promises that are checked after each run of a playbook.
+
+A check takes a ``Transition``. It yields the name of each case that it has really examined, for the statistics, and
+raises ``Broken`` through ``require``. The product answers only for what it was told or could see.
+"""
+
+from __future__ import annotations
+
+from simulation.checks import agents, incidents, messages, remedies, secrets, serving
+
+ALL = (
+    messages.check_nothing_is_lost,
+    secrets.check_no_signing_key_is_archived,
+    secrets.check_later_evidence_raises_the_alarm,
+    secrets.check_nothing_leaks,
+    serving.check_services_after_rotation,
+    incidents.check_compromise,
+    incidents.check_revocations_last,
+    incidents.check_retirement,
+    agents.check_former_agents,
+    agents.check_holds,
+    remedies.check_each_failure_has_a_remedy,
+)

@@ -1,0 +1,68 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 4: a compromise takes a key out of use for good, and a retirement harms no other host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from simulation import pki
+from simulation.checks import serving
+from simulation.checks.transition import Transition, require
+from simulation.ledger import Key
+
+
+def check_compromise(step: Transition) -> Iterator[str]:
+    """Require that no service presents a key that was reported as stolen, and that its certificates are revoked."""
+    if not step.is_success_of("compromise"):
+        return
+    stolen = {key.key_id: key for key in _list_reported_keys(step)}
+    for host in step.world.hosts:
+        for name in serving.list_serving_keys(host):
+            key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
+            require(key_id not in stolen, "4: stolen key", f"the service of {name} on {host.name} still presents it")
+
+    now = step.world.clock.now()
+    for key in stolen.values():
+        yield "4: no service presents a stolen key"
+        for serial in step.ledger.told.certificates.intersection(key.certificates):
+            if key.certificates[serial].not_valid_after_utc > now:
+                require(serial in step.after.revoked, "4: not revoked", f"a certificate of {key.name} is still valid")
+                yield "4: a stolen key's certificate is revoked"
+
+
+def _list_reported_keys(step: Transition) -> list[Key]:
+    key_ids = list(step.run.variables.get("keyops_compromised_keys", []))
+    key_ids += step.ledger.told.host_thefts.get(step.run.variables.get("keyops_compromised_host"), [])
+    return [step.ledger.keys[key_id] for key_id in key_ids]
+
+
+def check_revocations_last(step: Transition) -> Iterator[str]:
+    """Require that every new CRL has each unexpired certificate that was ever revoked."""
+    if step.after.crl is None or step.after.crl == step.before.crl:
+        return
+    for serial, certificate in step.ledger.revoked.items():
+        if certificate.not_valid_after_utc > step.world.clock.now():
+            require(serial in step.after.revoked, "4: revocation lost", f"the new CRL lacks {certificate.subject}")
+            yield "4: a revocation is on a new CRL"
+
+
+def check_retirement(step: Transition) -> Iterator[str]:
+    """Require that ``retire_host`` revokes no certificate of a key that another host is known to use."""
+    if step.run.playbook != "retire_host" or step.run.check_mode:
+        return
+    newly_revoked = step.after.revoked - step.before.revoked
+    for host in step.world.hosts:
+        if host.name == step.run.variables["keyops_host"] or host.is_out_of_service:
+            continue
+        for name, item in host.list_present_items().items():
+            key = step.after.find_key(item["key"])
+            if key and (host.directory, key.key_id) in step.ledger.told.users:
+                is_spared = newly_revoked.isdisjoint(key.certificates)
+                require(is_spared, "4: retirement", f"it has revoked the certificate of {name} on {host.name}")
+                if any(copy.key is key and copy.host is not host for copy in step.before.copies):
+                    yield "4: a retirement spares a shared key"
+    if newly_revoked:
+        yield "4: a retirement revokes only its own certificates"

@@ -1,0 +1,29 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 7, first half: each failure has a remedy that a program can follow. The step ``repair`` is the second."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from simulation.checks.transition import Transition, require
+
+#: These show their remedies in a report, to which the failure only refers.
+_WITH_REPORT = ("agents", "status", "audit")
+
+
+def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
+    """Require a remedy whose text is in the message. An unreachable host is Ansible's own failure."""
+    if os.environ.get("NO7"):
+        return
+    for failure in step.outcome.failures:
+        if failure.get("unreachable"):
+            continue
+        remedies = step.outcome.remedies
+        if step.run.playbook not in _WITH_REPORT:
+            remedies = [remedy for remedy in remedies if remedy["text"] in failure["msg"]]
+        require(remedies, "7: no remedy", failure["msg"])
+        yield "7: a failure has a remedy"

@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 6: ``--check`` changes nothing and predicts the run, and a repeated run changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from simulation.checks.transition import Transition, require
+
+#: These report what is left instead of failing in check mode, because the steps before have not happened.
+_NEVER_FAIL_IN_CHECK_MODE = ("compromise", "retire_host")
+#: These write reports on every run.
+_REPORTS = ("audit", "status", "adopt", "import_keys")
+
+
+def _list_changes(step: Transition) -> list[str]:
+    """Return the files and vault objects that a run has created, changed or removed."""
+    changes = []
+    for before, after in ((step.before.files, step.after.files), (step.before.vault.objects, step.after.vault.objects)):
+        changes += [name for name in before.keys() | after.keys() if before.get(name) != after.get(name)]
+    return sorted(changes)
+
+
+def _list_lasting_changes(step: Transition) -> list[str]:
+    """Return the changes other than log events and reports."""
+    return [name for name in _list_changes(step) if not name.startswith(("events/", str(step.world.desk)))]
+
+
+def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
+    """Compare a run in check mode with the real run that has followed it."""
+    changes = _list_changes(predicted)
+    require(not changes, "6: --check changes", f"it has changed {changes}")
+    yield "6: --check changes nothing"
+
+    if not predicted.outcome.succeeded:
+        require(not real.outcome.succeeded, "6: --check fails wrongly", predicted.outcome.message)
+    elif not real.outcome.succeeded and _is_predictable(real):
+        require(False, "6: --check misses a failure", real.outcome.message)
+    if real.outcome.succeeded and real.run.playbook not in _REPORTS:
+        detail = f"it reports changed={predicted.outcome.changed}; the run changes {_list_lasting_changes(real)}"
+        require(predicted.outcome.changed == real.outcome.changed, "6: --check predicts", detail)
+    result = "a failure" if not real.outcome.succeeded else "a change" if real.outcome.changed else "no change"
+    yield f"6: --check predicts {result}"
+
+
+def _is_predictable(real: Transition) -> bool:
+    """Return whether check mode could know of a failure: it notifies no service, and asks no CA on another host."""
+    if real.run.playbook in _NEVER_FAIL_IN_CHECK_MODE:
+        return False
+    has_service_failed = "ServiceError" in real.outcome.output
+    has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
+    return not has_service_failed and not has_remote_ca_failed
+
+
+def check_repetition(repeated: Transition) -> Iterator[str]:
+    """Check the second of two identical runs, of which the first has succeeded."""
+    require(repeated.outcome.succeeded, "6: repetition fails", repeated.outcome.message)
+    changes = _list_lasting_changes(repeated)
+    require(not changes, "6: repetition changes", f"the second run has changed {changes}")
+    if repeated.run.playbook not in _REPORTS:
+        require(not repeated.outcome.changed, "6: repetition reports a change", "nothing has changed")
+    yield "6: a repeated run changes nothing"

@@ -1,0 +1,91 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 2: no signing key enters the vault, and no secret appears anywhere."""
+
+from __future__ import annotations
+
+import base64
+import functools
+from collections.abc import Iterator
+
+from simulation import letters, services
+from simulation.checks.transition import Transition, require
+from simulation.ledger import Key
+
+
+def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
+    """Require that no key was sealed although its host or the vault had evidence that it signs."""
+    signing = {
+        (copy.host.name, copy.key.key_id) for copy in step.before.copies + step.after.copies if copy.shows_signing
+    }
+    for key_id, revisions in step.after.vault.records.items():
+        for record in revisions:
+            sealed_key = f"sealed/{record['sealed_key']}"
+            if sealed_key in step.after.vault.objects and sealed_key not in step.before.vault.objects:
+                has_evidence = (record["host"], key_id) in signing or f"signing/{key_id}" in step.before.vault.objects
+                has_evidence |= key_id in step.ledger.keys and step.ledger.keys[key_id].signs_in_keystore
+                require(not has_evidence, "2: signing key", f"{record['place']} of {record['host']} was archived")
+                yield "2: a newly sealed key does not sign"
+
+    if step.run.playbook in ("provision", "archive") and not step.run.check_mode:
+        for _key in _list_mislabelled_keys(step):
+            yield "2: a signing key is offered to the vault"
+
+
+def _list_mislabelled_keys(step: Transition) -> Iterator[tuple[str, Key]]:
+    """Yield the host and key of each item that is declared for decryption, although there is evidence that it signs."""
+    for host in step.list_hosts():
+        paths = [item["key"] for item in host.list_present_items().values() if item["usage"] == "key_agreement"]
+        for copy in step.before.copies:
+            is_registered = f"signing/{copy.key.key_id}" in step.before.vault.objects
+            if copy.path in paths and (copy.shows_signing or is_registered):
+                yield host.name, copy.key
+
+
+def check_later_evidence_raises_the_alarm(step: Transition) -> Iterator[str]:
+    """Require an alarm or a freeze once ``archive`` has examined an archived key that signs."""
+    if step.run.playbook != "archive" or step.run.check_mode or step.fault:
+        return
+    # A host that has failed for another reason has not examined its keys.
+    other_failures = [failure for failure in step.outcome.failures if "Signing" not in failure.get("error_class", "")]
+    for host, key in _list_mislabelled_keys(step):
+        is_archived = any(
+            f"sealed/{record['sealed_key']}" in step.before.vault.objects
+            for record in step.before.vault.records.get(key.key_id, ())
+        )
+        if is_archived and not any(failure["host"] == host for failure in other_failures):
+            vault = step.after.vault
+            has_alarm = vault.has(f"freezes/alarm/{key.key_id}") or vault.has(f"freezes/{key.key_id}/")
+            require(has_alarm, "2: alarm", f"{key.name} signs and is archived, but there is no alarm")
+            yield "2: later evidence raises the alarm"
+
+
+def check_nothing_leaks(step: Transition) -> Iterator[str]:
+    """Search the run's output, new vault objects, letters and the operators' files for keys and the passphrase."""
+    places = {"the output": step.outcome.output.encode()}
+    for name in step.after.vault.objects.keys() - step.before.vault.objects.keys():
+        places[f"the vault's {name}"] = step.after.vault.objects[name]
+    public_directories = (str(step.world.desk), str(step.world.vault_path.parent), str(step.world.authority.directory))
+    for path, content in step.after.files.items():
+        if path.startswith(public_directories) and content != step.before.files.get(path):
+            places[path] = content + letters.unpack(content)
+
+    keys = {copy.key for copy in step.before.copies + step.after.copies}
+    needles = {"the passphrase": [services.PASSPHRASE.encode()]}
+    needles.update({key.name: _list_encodings(key.private_key) for key in keys})
+    everything = b"".join(places.values()).replace(b"\\n", b"").replace(b"\n", b"")
+    for secret, encodings in needles.items():
+        for needle in encodings:
+            if needle in everything:
+                found = [place for place, content in places.items() if needle in content]
+                require(False, "2: secret", f"{secret} is in {found or 'a new file or the output'}")
+    yield "2: no secret in what a run wrote"
+
+
+@functools.lru_cache(maxsize=1024)
+def _list_encodings(private_key: object) -> list[bytes]:
+    """Return a part of an EC key's secret number as bytes, in hex, and in base64 at each possible offset."""
+    secret = private_key.private_numbers().private_value.to_bytes(66, "big")[-24:].replace(b"\n", b"")
+    return [secret, secret.hex().encode(), *(base64.b64encode(secret[offset:][:18]) for offset in range(3))]

@@ -1,0 +1,69 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 3: after a successful rotation, every running service works for its clients."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cryptography import x509
+
+from simulation import pki
+from simulation.checks.transition import Transition, require
+from simulation.hosts import Host
+
+
+def check_services_after_rotation(step: Transition) -> Iterator[str]:
+    """Require a matching key and a complete, unexpired and unrevoked chain from each service, and a current CRL."""
+    if not step.is_success_of("rotate"):
+        return
+    for host in step.list_hosts():
+        for name in list_serving_keys(host):
+            item = host.items[name]
+            is_manual = item.get("issuer") is False
+            if is_manual and f"{item['key']}.next" in step.after.files:
+                continue
+            _check_chain(step, host, name)
+            if not is_manual and step.after.crl:
+                require(step.after.crl.next_update_utc > step.world.clock.now(), "3: CRL", "the CRL has expired")
+            was_renewed = step.after.files[item["certificate"]] != step.before.files.get(item["certificate"])
+            yield f"3: a service presents a valid {'new' if was_renewed else 'old'} certificate"
+
+        for name, service in host.list_services().items():
+            was_running = str(host.manager.get_served_path(name)) in step.before.files
+            require(service.state == "active" or not was_running, "3: service", f"{name} on {host.name} is down")
+
+
+def list_serving_keys(host: Host) -> list[str]:
+    """Return the names of the keys of running services, except where nothing reveals that a reload was ignored."""
+    names = []
+    for name, service in host.list_services().items():
+        is_hidden = service.is_stale and "verify" not in host.items[name]
+        if service.state == "active" and not is_hidden:
+            names.append(name)
+    return names
+
+
+def read_served_chain(host: Host, name: str) -> list[x509.Certificate]:
+    """Return the certificates that a running service presents for a key."""
+    return x509.load_pem_x509_certificates(host.manager.get_served_path(name).read_bytes())
+
+
+def _check_chain(step: Transition, host: Host, name: str) -> None:
+    subject = f"the service of {name} on {host.name}"
+    chain = read_served_chain(host, name)
+    key = step.after.find_key(host.items[name]["key"])
+    is_matching = key is not None and key.key_id == pki.compute_key_id(chain[0].public_key())
+    require(is_matching, "3: key", f"{subject} presents another key than the one in its file")
+    require(
+        chain[0].serial_number not in step.ledger.revoked, "3: revoked", f"{subject} presents a revoked certificate"
+    )
+
+    now = step.world.clock.now()
+    for certificate, issuer in zip(chain, [*chain[1:], step.world.authority.root]):
+        is_valid = certificate.not_valid_before_utc <= now <= certificate.not_valid_after_utc
+        require(is_valid, "3: expired", f"{subject} presents an expired certificate of {certificate.subject}")
+        require(certificate.issuer == issuer.subject, "3: chain", f"{subject} presents an incomplete chain")
+        certificate.verify_directly_issued_by(issuer)

@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The choices within a step: drawn at random and written down, or read back from a command."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+
+class NotApplicable(Exception):
+    """A step cannot be taken in the world's current state. It has changed nothing."""
+
+
+@dataclass(frozen=True)
+class Command:
+    """One line of a history, such as ``rotate host=host1 kill=7``."""
+
+    step: str
+    arguments: dict[str, str] = field(default_factory=dict)
+
+    def __str__(self) -> str:
+        """Return the line."""
+        return " ".join([self.step, *(f"{name}={value}" for name, value in self.arguments.items())])
+
+    @classmethod
+    def parse(cls, line: str) -> Command:
+        """Return the command in a line."""
+        step, *words = line.split()
+        return cls(step, dict(word.split("=") for word in words))
+
+
+class Choices:
+    """The choices of one step. A step makes all of them before it acts.
+
+    Attributes:
+        made: By name, each choice as it is written in the command.
+    """
+
+    def __init__(self, chance: random.Random | None = None, given: Mapping[str, str] | None = None) -> None:
+        """Draw the choices with ``chance``, or else take those that are ``given``."""
+        self.made: dict[str, str] = {}
+        self._chance = chance
+        self._given = given or {}
+
+    def one(self, name: str, options: Iterable | Mapping) -> object:
+        """Choose one of the options. Those of a mapping are written as their keys.
+
+        Raises:
+            NotApplicable: There is no option, or the given one is not among them.
+        """
+        if not isinstance(options, Mapping):
+            options = {getattr(option, "name", option): option for option in options}
+        by_label = {str(label): option for label, option in options.items()}
+        label = self._chance.choice(list(by_label)) if self._chance and by_label else self._given.get(name)
+        if label not in by_label:
+            raise NotApplicable(name)
+        self.made[name] = label
+        return by_label[label]
+
+    def maybe(self, name: str, options: Iterable | Mapping, probability: float) -> object:
+        """Choose one of the options with this probability, and otherwise None. Shrinking tries None."""
+        is_wanted = self._chance.random() < probability if self._chance else name in self._given
+        if not is_wanted or (self._chance and not options):
+            return None
+        return self.one(name, options)
+
+    def flag(self, name: str, probability: float) -> bool:
+        """Return True with this probability."""
+        return self.maybe(name, ["yes"], probability) is not None

@@ -1,0 +1,164 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Draw a history from a seed, replay one from its commands, and shrink one that breaks a promise."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import tempfile
+import time
+import traceback
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from simulation import runner
+from simulation.checks.transition import Broken
+from simulation.choices import Choices, Command, NotApplicable
+from simulation.clock import Clock
+from simulation.player import playbooks
+from simulation.runner import Simulation
+from simulation.steps import STEPS
+
+#: Each history has these subjects, and each other one with this probability.
+_PERMANENT_SUBJECTS = ("routine",)
+_SUBJECT_PROBABILITY = 0.55
+#: A file system in memory makes the product's many calls of fsync cheap.
+_MEMORY = "/dev/shm"
+
+
+@dataclass
+class Result:
+    """What became of one history.
+
+    Attributes:
+        promise: The promise that was broken, or the class of an unexpected exception; None if the history has passed.
+        trace: The commands, and the runs within each.
+    """
+
+    commands: list[Command] = field(default_factory=list)
+    promise: str | None = None
+    detail: str = ""
+    trace: list[str] = field(default_factory=list)
+    counts: Counter[str] = field(default_factory=Counter)
+
+
+def draw(seed: str, length: int) -> Result:
+    """Take this many random steps after the first, and then follow the remedies."""
+    chance = random.Random(seed)
+    subjects = sorted({step.subject for step in STEPS.values()})
+    chosen = [subject for subject in subjects if chance.random() < _SUBJECT_PROBABILITY]
+    weights = {name: step.weight for name, step in STEPS.items() if step.subject in (*chosen, *_PERMANENT_SUBJECTS)}
+
+    def take_steps(simulation: Simulation, result: Result) -> None:
+        take_step(simulation, "fleet", Choices(chance), result)
+        while len(result.commands) <= length:
+            (name,) = chance.choices(list(weights), list(weights.values()))
+            take_step(simulation, name, Choices(chance), result)
+        take_step(simulation, "repair", Choices(chance), result)
+
+    return _simulate(take_steps)
+
+
+def replay(commands: list[Command]) -> Result:
+    """Take the steps of these commands, except those that are no longer applicable."""
+
+    def take_steps(simulation: Simulation, result: Result) -> None:
+        for command in commands:
+            take_step(simulation, command.step, Choices(given=command.arguments), result)
+
+    return _simulate(take_steps)
+
+
+def parse(text: str) -> list[Command]:
+    """Return the commands in a text with one on each line. ``#`` begins a comment."""
+    lines = [line.partition("#")[0].strip() for line in text.splitlines()]
+    return [Command.parse(line) for line in lines if line]
+
+
+def take_step(simulation: Simulation, name: str, choices: Choices, result: Result) -> None:
+    """Take one step and record it in ``result``, unless it is not applicable."""
+    position = len(result.trace)
+    result.commands.append(Command(name, choices.made))
+    try:
+        STEPS[name].act(simulation, choices)
+    except NotApplicable:
+        result.commands.pop()
+        return
+    except Exception:
+        result.trace.insert(position, str(result.commands[-1]))
+        raise
+    result.trace.insert(position, str(result.commands[-1]))
+    simulation.counts[f"step: {name}"] += 1
+    simulation.settle()
+    simulation.check_status()
+
+
+@contextlib.contextmanager
+def create_directory() -> Iterator[Path]:
+    """Provide a temporary directory for a world."""
+    parent = _MEMORY if os.access(_MEMORY, os.W_OK) else None
+    with tempfile.TemporaryDirectory(prefix="keyops-simulation-", dir=parent) as name:
+        yield Path(name).resolve()
+
+
+def _simulate(take_steps: Callable[[Simulation, Result], None]) -> Result:
+    result = Result()
+
+    def trace(line: str) -> None:
+        result.trace.append(f"    {line}")
+
+    with create_directory() as directory, runner.start(directory, Clock(), playbooks.play, trace) as simulation:
+        result.counts = simulation.counts
+        try:
+            take_steps(simulation, result)
+        except Broken as error:
+            result.promise = error.promise
+            result.detail = str(error)
+        except Exception as error:  # noqa: BLE001 - a defect of the product or of a step, which is shrunk like the others
+            result.promise = type(error).__name__
+            result.detail = traceback.format_exc()
+
+        text = "\0".join([*result.trace, result.detail]).replace(f"{directory}/", "")
+        for key in simulation.ledger.keys.values():
+            text = text.replace(key.key_id, f"<{key.name}>").replace(key.key_id[:16], f"<{key.name}>")
+        *result.trace, result.detail = text.split("\0")
+    return result
+
+
+def shrink(failure: Result, seconds: float) -> Result:
+    """Return the shortest history that breaks the same promise and that can be found in this time."""
+    deadline = time.monotonic() + seconds
+
+    def attempt(commands: list[Command]) -> bool:
+        nonlocal failure
+        if time.monotonic() > deadline:
+            return False
+        result = replay(commands)
+        if result.promise == failure.promise:
+            failure = result
+        return result is failure
+
+    # The first command sets up the fleet, and the last one breaks the promise.
+    size = max((len(failure.commands) - 2) // 2, 1)
+    while size:
+        start = 1
+        while start < len(failure.commands) - 1:
+            end = min(start + size, len(failure.commands) - 1)
+            if not attempt(failure.commands[:start] + failure.commands[end:]):
+                start += size
+        size //= 2
+
+    for index, command in enumerate(list(failure.commands)):
+        for name in command.arguments:
+            commands = list(failure.commands)
+            if index < len(commands):
+                arguments = {other: value for other, value in commands[index].arguments.items() if other != name}
+                commands[index] = Command(commands[index].step, arguments)
+                attempt(commands)
+    return failure

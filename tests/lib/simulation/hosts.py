@@ -1,0 +1,151 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A host: its disk, its services, and its part of the inventory."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from simulation import services
+
+#: By the name of a key, the service that uses it and how that is notified.
+_SERVICES = {
+    "www": ("nginx", "reload"),
+    "api": ("nginx", "reload"),
+    "shop": ("haproxy", "restart"),
+    "smtp": ("postfix", "reload"),
+    "mail": ("gateway", "restart"),
+    "partner": ("edi", "restart"),
+    "legacy": ("apache", "reload"),
+}
+DECRYPTION_KEYS = ("mail", "backup", "alice")
+#: The keys that an operator can add to the inventory.
+KEY_NAMES = ("www", "api", "shop", "smtp", "partner", "mail", "backup")
+
+
+class Host:
+    """One machine. Its directory stays the same when it is renamed.
+
+    Attributes:
+        items: By the name of each key, its item of ``keyops_keys``.
+        variables: The host's other variables.
+        is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
+        disk: Everything that a backup has and a reinstallation erases.
+    """
+
+    def __init__(self, name: str, directory: Path) -> None:
+        """Install a host without keys in a new directory."""
+        self.name = name
+        self.directory = directory
+        self.disk = directory / "disk"
+        self.keys_dir = self.disk / "keys"
+        self.items: dict[str, dict] = {}
+        self.variables: dict = {}
+        self.is_reachable = True
+        self.is_out_of_service = False
+        self.manager = services.Manager(directory / "services")
+        self.install()
+
+    def install(self) -> None:
+        """Erase the disk, and install the services without starting them."""
+        for directory in (self.disk, self.manager.directory):
+            if directory.exists():
+                shutil.rmtree(directory)
+            directory.mkdir(parents=True)
+        self.keys_dir.mkdir(mode=0o700)
+        for service, _action in _SERVICES.values():
+            self.manager.write(service, services.Service())
+
+    def build_variables(self) -> dict:
+        """Return the host's variables in the inventory."""
+        return {
+            "keyops_keys": list(self.items.values()),
+            "keyops_state_dir": str(self.disk / "state"),
+            "keyops_audit_paths": [str(self.keys_dir)],
+            "simulated_services": str(self.manager.directory),
+            **self.variables,
+        }
+
+    def add_item(self, name: str) -> dict:
+        """Declare one of the known kinds of key, and return its item."""
+        path = self.keys_dir / name
+        decrypts = name in DECRYPTION_KEYS
+        item = {
+            "key": f"{path}.key",
+            "certificate": f"{path}.pem",
+            "usage": "key_agreement" if decrypts else "authentication",
+            "algorithm": "ec-p256",
+            "request": {
+                "path": f"{path}.csr",
+                "subject": f"CN={name}.example.com",
+                "extended_key_usage": ["emailProtection" if decrypts else "serverAuth"],
+            },
+        }
+        if name == "mail":
+            item["passphrase"] = services.PASSPHRASE
+        elif name == "shop":
+            item.update(key=item["certificate"], rotation_dir=str(self.disk / "rotation"))
+        elif name == "partner":
+            item["issuer"] = False
+        elif name == "www":
+            served = self.manager.get_served_path(name)
+            item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
+        self.declare(name, item)
+        return item
+
+    def declare(self, name: str, item: dict) -> None:
+        """Put an item into the inventory, with the service that uses a key of this name."""
+        if name in _SERVICES:
+            service, action = _SERVICES[name]
+            item[action] = [service]
+        self.items[name] = item
+
+    def list_present_items(self) -> dict[str, dict]:
+        """Return, by name, the items whose keys should exist."""
+        return {name: item for name, item in self.items.items() if item.get("state") != "absent"}
+
+    def list_services(self) -> dict[str, services.Service]:
+        """Return, by the name of each key that a service is configured to use, that service."""
+        users = {}
+        for name in self.manager.list_names():
+            service = self.manager.read(name)
+            users.update(dict.fromkeys(service.files, service))
+        return users
+
+    def configure_services(self) -> None:
+        """Do what configuration management does: serve each declared key as soon as it has a certificate."""
+        wanted: dict[str, dict] = {}
+        for name, item in self.list_present_items().items():
+            if name in _SERVICES:
+                wanted.setdefault(_SERVICES[name][0], {})[name] = [item["key"], item["certificate"]]
+
+        for name in self.manager.list_names():
+            service = self.manager.read(name)
+            kept = {key: paths for key, paths in service.files.items() if key in wanted.get(name, {})}
+            added = {key: paths for key, paths in wanted.get(name, {}).items() if key not in kept}
+            added = {key: paths for key, paths in added.items() if services.load_chain(*paths)}
+            if kept == service.files and not added:
+                continue
+            for key in service.files.keys() - kept.keys():
+                self.manager.get_served_path(key).unlink(missing_ok=True)
+            for key, paths in added.items():
+                self.manager.get_served_path(key).write_bytes(services.load_chain(*paths))
+            service.files = {**kept, **added}
+            if service.state != "failed" or not service.files:
+                service.state = "active" if service.files else "inactive"
+            self.manager.write(name, service)
+
+    def reboot(self) -> None:
+        """Restart every service that has keys."""
+        for name in self.manager.list_names():
+            if self.manager.read(name).files:
+                self.manager.load(name, is_restart=True)
+
+    def set_service_fault(self, name: str, fault: str) -> None:
+        """Break a service, or repair it with an empty ``fault``."""
+        service = self.manager.read(name)
+        service.fault = fault
+        self.manager.write(name, service)

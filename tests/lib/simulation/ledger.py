@@ -1,0 +1,209 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The simulation's own record of what exists and what has happened. Nothing in it comes from the product's assessment."""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from cryptography import x509
+
+from simulation import pki, services
+from simulation.hosts import Host
+from simulation.vault_reader import VaultContents
+from simulation.world import World
+
+#: The PKCS#8 attribute keyUsage of a key for authentication.
+_SIGNING_MARK = bytes.fromhex("0603551d0f310403020780")
+
+
+@dataclass(eq=False)
+class Key:
+    """A private key that has existed on a host.
+
+    Attributes:
+        name: ``key1``, ``key2`` and so on, in the order of creation. Steps use it, because key IDs are random.
+        certificates: By serial number, every certificate of the key that was seen.
+        has_messages: Whether anything was encrypted to the key.
+        is_loss_accepted: Whether a person has explicitly accepted that the key may be lost.
+        signs_in_keystore: Whether the key is in a PKCS#12 file together with a certificate for signing.
+    """
+
+    name: str
+    key_id: str
+    private_key: object = field(repr=False)
+    certificates: dict[int, x509.Certificate] = field(default_factory=dict, repr=False)
+    has_messages: bool = False
+    is_loss_accepted: bool = False
+    signs_in_keystore: bool = False
+
+
+@dataclass(frozen=True)
+class Copy:
+    """A file with a private key.
+
+    Attributes:
+        shows_signing: Whether the file, or a certificate in its directory, shows that the key signs.
+    """
+
+    key: Key
+    host: Host
+    path: str
+    shows_signing: bool
+
+
+@dataclass
+class Told:
+    """What the product was told and has had the chance to store. A backup of the vault has the same.
+
+    Attributes:
+        holds: By the ID of each held key, the controller from which the hold was placed.
+        users: The pairs of a host's directory and a key ID for which ``provision`` has succeeded.
+        first_users: By key ID, the name of the host that was the only one with the key during such a run.
+        certificates: The serial numbers of the certificates that were installed during such a run.
+        host_thefts: By the name of each host that was reported as compromised, the IDs of its keys in ``first_users``.
+    """
+
+    holds: dict[str, str] = field(default_factory=dict)
+    users: set[tuple[Path, str]] = field(default_factory=set)
+    first_users: dict[str, str] = field(default_factory=dict)
+    certificates: set[int] = field(default_factory=set)
+    host_thefts: dict[str, list[str]] = field(default_factory=dict)
+
+
+@dataclass
+class State:
+    """The world at one moment.
+
+    Attributes:
+        files: By path, the content of every file except the vault and the controllers' own state.
+        revoked: The serial numbers on the CA's CRL.
+    """
+
+    vault: VaultContents
+    files: dict[str, bytes]
+    copies: list[Copy]
+    crl: x509.CertificateRevocationList | None
+    revoked: set[int]
+
+    def find_key(self, path: str) -> Key | None:
+        """Return the key in the file at this path."""
+        return next((copy.key for copy in self.copies if copy.path == path), None)
+
+    def is_on_a_host(self, key: Key) -> bool:
+        """Return whether any host has a copy of a key."""
+        return any(copy.key is key for copy in self.copies)
+
+
+@dataclass(frozen=True)
+class _FileContent:
+    key: object
+    has_signing_mark: bool
+    certificates: list[tuple[str, x509.Certificate]]
+
+
+class Ledger:
+    """The keys and certificates that have ever existed, and what the product was told.
+
+    Attributes:
+        keys: By key ID, in the order of creation.
+        forgotten_holds: As ``Told.holds``, those that a restored backup lacks, until the rollback is accepted.
+        revoked: By serial number, each certificate that was ever on the CRL.
+    """
+
+    def __init__(self, world: World) -> None:
+        """Start an empty record."""
+        self.keys: dict[str, Key] = {}
+        self.told = Told()
+        self.forgotten_holds: dict[str, str] = {}
+        self.revoked: dict[int, x509.Certificate] = {}
+        self._world = world
+        self._parsed: dict[bytes, _FileContent] = {}
+
+    def add_key(self, private_key: object) -> Key:
+        """Return the record of a key, after creating it if the key is new."""
+        key_id = pki.compute_key_id(private_key.public_key())
+        if key_id not in self.keys:
+            self.keys[key_id] = Key(f"key{len(self.keys) + 1}", key_id, private_key)
+        return self.keys[key_id]
+
+    def list_serials(self, state: State, path: str) -> list[int]:
+        """Return the serial numbers of the certificates in a file."""
+        return [certificate.serial_number for _id, certificate in self._parse(state.files.get(path, b"")).certificates]
+
+    def observe(self) -> State:
+        """Read the world's files, and record what is new. People encrypt to every installed certificate at once."""
+        world = self._world
+        files = (
+            _read_files(world.authority.directory) | _read_files(world.desk) | _read_files(world.office.inbox.parent)
+        )
+        copies = []
+        for host in world.machines:
+            own_files = _read_files(host.directory)
+            copies += self._find_copies(host, own_files)
+            files.update(own_files)
+
+        crl = world.authority.read_crl()
+        revoked = {entry.serial_number for entry in crl or ()}
+        for key in self.keys.values():
+            for serial in revoked.intersection(key.certificates):
+                self.revoked[serial] = key.certificates[serial]
+        return State(VaultContents(world.vault_path), files, copies, crl, revoked)
+
+    def _find_copies(self, host: Host, files: dict[str, bytes]) -> list[Copy]:
+        contents = {}
+        for path in sorted(files, key=_remove_random_parts):
+            if path.startswith(str(host.disk)) and not path.startswith(f"{host.disk}/state/"):
+                contents[path] = self._parse(files[path])
+        keys = {path: self.add_key(content.key) for path, content in contents.items() if content.key}
+
+        signing = set()
+        for path, content in contents.items():
+            for key_id, certificate in content.certificates:
+                if key_id not in self.keys:
+                    continue
+                self.keys[key_id].certificates[certificate.serial_number] = certificate
+                if pki.allows_signing(certificate):
+                    signing.add((os.path.dirname(path), key_id))
+                elif path.endswith(".pem"):
+                    self.keys[key_id].has_messages = True
+
+        copies = []
+        for path, key in keys.items():
+            shows_signing = contents[path].has_signing_mark or (os.path.dirname(path), key.key_id) in signing
+            copies.append(Copy(key, host, path, shows_signing))
+        return copies
+
+    def _parse(self, content: bytes) -> _FileContent:
+        if content not in self._parsed:
+            key = None
+            has_signing_mark = False
+            block = re.search(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)", content)
+            if block:
+                key = services.load_private_key(content)
+                has_signing_mark = _SIGNING_MARK in base64.b64decode(block[1])
+            certificates = []
+            if b"BEGIN CERTIFICATE-" in content:
+                for certificate in x509.load_pem_x509_certificates(content):
+                    certificates.append((pki.compute_key_id(certificate.public_key()), certificate))
+            self._parsed[content] = _FileContent(key, has_signing_mark, certificates)
+        return self._parsed[content]
+
+
+def _remove_random_parts(path: str) -> str:
+    return re.sub("[0-9a-f]{12,}", "", path)
+
+
+def _read_files(directory: Path) -> dict[str, bytes]:
+    files = {}
+    for parent, _directories, names in os.walk(directory):
+        for name in names:
+            with open(f"{parent}/{name}", "rb", buffering=0) as file:
+                files[f"{parent}/{name}"] = file.read()
+    return files

@@ -1,0 +1,134 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The fleet's CA, and the keys and certificates that people make without the collection."""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from simulation.clock import Clock
+
+PEM = serialization.Encoding.PEM
+DER = serialization.Encoding.DER
+_USAGE_BITS = (
+    *("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement"),
+    *("key_cert_sign", "crl_sign", "encipher_only", "decipher_only"),
+)
+
+
+def generate_key() -> ec.EllipticCurvePrivateKey:
+    """Return a new P-256 key."""
+    return ec.generate_private_key(ec.SECP256R1())
+
+
+def compute_key_id(public_key: object) -> str:
+    """Return the key ID that docs/formats.md defines."""
+    return hashlib.sha256(public_key.public_bytes(DER, serialization.PublicFormat.SubjectPublicKeyInfo)).hexdigest()
+
+
+def write_key(path: Path, key: ec.EllipticCurvePrivateKey) -> None:
+    """Write a key as other programs do: in PKCS#8, without a usage."""
+    path.touch(0o600)
+    path.write_bytes(key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
+
+
+def allows_signing(certificate: x509.Certificate) -> bool:
+    """Return whether a certificate's key may sign."""
+    return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.digital_signature
+
+
+def _build_usage(*bits: str) -> x509.KeyUsage:
+    return x509.KeyUsage(**{bit: bit in bits for bit in _USAGE_BITS})
+
+
+def _build_name(common_name: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, common_name)])
+
+
+class Authority:
+    """An issuing CA for names below example.com, and its offline root.
+
+    Attributes:
+        is_down: Whether the CA's host is unreachable, or the CA's key is not mounted on the controller.
+    """
+
+    def __init__(self, directory: Path, clock: Clock) -> None:
+        """Create the CA in a new directory."""
+        directory.mkdir()
+        self.directory = directory
+        self.key_path = directory / "ca.key"
+        self.certificate_path = directory / "ca.pem"
+        self.is_down = False
+        self._clock = clock
+        self._root_key = generate_key()
+        self._key = generate_key()
+        self.root = self._certify_ca("Root CA", self._root_key, days=30 * 365)
+        write_key(self.key_path, self._key)
+        self.renew()
+
+    def renew(self) -> None:
+        """Give the issuing CA a new certificate for its key, valid for two years."""
+        self.certificate = self._certify_ca("Issuing CA", self._key, days=730)
+        self.certificate_path.write_bytes(self.certificate.public_bytes(PEM) + self.root.public_bytes(PEM))
+
+    def set_down(self, is_down: bool, is_on_controller: bool) -> None:
+        """Take the CA out of service, or bring it back."""
+        self.is_down = is_down
+        if is_down and is_on_controller:
+            self.key_path.unlink()
+        elif not self.key_path.exists():
+            write_key(self.key_path, self._key)
+
+    def read_crl(self) -> x509.CertificateRevocationList | None:
+        """Return the CA's CRL after verifying its signature, or None if it has none."""
+        for path in self.directory.glob("ca-records/*/crl.pem"):
+            crl = x509.load_pem_x509_crl(path.read_bytes())
+            assert crl.is_signature_valid(self._key.public_key())
+            return crl
+        return None
+
+    def issue(self, name: str, public_key: object, signs: bool) -> bytes:
+        """Issue a certificate for TLS or for mail by hand, and return it with the issuing CA's in PEM."""
+        usage = "digital_signature" if signs else "key_agreement"
+        purpose = ExtendedKeyUsageOID.SERVER_AUTH if signs else ExtendedKeyUsageOID.EMAIL_PROTECTION
+        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = builder.add_extension(_build_usage(usage), critical=True)
+        builder = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False)
+        if signs:
+            builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+        certificate = builder.sign(self._key, hashes.SHA256())
+        return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
+
+    def self_sign(self, name: str, key: ec.EllipticCurvePrivateKey, usage: str, days: int) -> bytes:
+        """Return a self-signed certificate with one key usage bit in PEM."""
+        builder = self._start(name, key.public_key(), name, key, days)
+        builder = builder.add_extension(_build_usage(usage), critical=True)
+        return builder.sign(key, hashes.SHA256()).public_bytes(PEM)
+
+    def _certify_ca(self, name: str, key: ec.EllipticCurvePrivateKey, days: int) -> x509.Certificate:
+        builder = self._start(name, key.public_key(), "Root CA", self._root_key, days)
+        builder = builder.add_extension(_build_usage("key_cert_sign", "crl_sign"), critical=True)
+        builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        if key is not self._root_key:
+            builder = builder.add_extension(x509.NameConstraints([x509.DNSName("example.com")], None), critical=True)
+        return builder.sign(self._root_key, hashes.SHA256())
+
+    def _start(self, name: str, public_key: object, issuer: str, issuer_key: object, days: int) -> object:
+        now = self._clock.now()
+        issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
+        return (
+            x509.CertificateBuilder(_build_name(issuer), _build_name(name), public_key, x509.random_serial_number())
+            .not_valid_before(now - datetime.timedelta(hours=1))
+            .not_valid_after(now + datetime.timedelta(days=days))
+            .add_extension(x509.SubjectKeyIdentifier.from_public_key(public_key), critical=False)
+            .add_extension(issuer_id, critical=False)
+        )

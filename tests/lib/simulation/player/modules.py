@@ -1,0 +1,195 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run one module: the collection's real action plugins and modules, and stand-ins for those of Ansible."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import importlib
+import json
+import os
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from types import SimpleNamespace
+from unittest import mock
+
+from ansible.errors import AnsibleConnectionFailure
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.parsing.dataloader import DataLoader
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _module, _predictions, _remedies
+from simulation import services
+from simulation.player.runs import Site
+from simulation.player.templating import PLUGINS, Variables
+
+_LOADER = DataLoader()
+_CONNECTION = SimpleNamespace(become=None, has_pipelining=True, transport="local", _shell=SimpleNamespace(tmpdir=None))
+
+
+@dataclass
+class Call:
+    """One task on one host, with its options evaluated.
+
+    Attributes:
+        play_variables: What the keyword ``hosts`` sees: the play's own variables and the extra ones.
+    """
+
+    site: Site
+    action: str
+    options: dict
+    variables: Variables
+    play_variables: dict
+    check_mode: bool
+    delegate_to: str | None
+
+    def connect(self) -> None:
+        """Raise AnsibleConnectionFailure if the task's host is unreachable."""
+        if (self.delegate_to or self.variables["inventory_hostname"]) in self.site.unreachable:
+            raise AnsibleConnectionFailure("No route to host")
+        self.site.before_call()
+
+
+def run(call: Call) -> dict:
+    """Run a task's module, and return its result."""
+    try:
+        if call.action.startswith("keyops.lifecycle."):
+            return _run_action(call)
+        return _BUILTIN[call.action.removeprefix("ansible.builtin.")](call)
+    except AnsibleConnectionFailure as error:
+        return {"unreachable": True, "msg": str(error)}
+
+
+def _run_action(call: Call) -> dict:
+    """Run an action plugin of the collection, with the few members of Ansible's objects that it uses."""
+    play = SimpleNamespace(vars=call.play_variables, strategy="linear")
+    task = SimpleNamespace(
+        action=call.action,
+        args=_serialize(call.options),
+        async_val=0,
+        check_mode=call.check_mode,
+        delegate_to=call.delegate_to,
+        get_play=lambda: play,
+        get_variable_manager=lambda: SimpleNamespace(get_vars=lambda play: play.vars),
+        ignore_unreachable=False,
+        _parent=play,
+    )
+    plugin = importlib.import_module(f"{PLUGINS}.action.{call.action.rpartition('.')[2]}")
+    action = plugin.ActionModule(task, _CONNECTION, None, _LOADER, _Templar())
+    displayed: list[str] = []
+    action._display = SimpleNamespace(warning=displayed.append, display=displayed.append)
+    action.run_module = functools.partial(_run_on_host, call, task)
+
+    with _own_process():
+        result = action.run(task_vars=dict(call.variables.unevaluated))
+    return _serialize({**result, "displayed": displayed})
+
+
+@contextlib.contextmanager
+def _own_process() -> Iterator[None]:
+    """Give a task or a call on a host the global state of a new process."""
+    with mock.patch.dict(_predictions._state, warnings=None), mock.patch.dict(_remedies._offers, clear=True):
+        yield
+
+
+class _Templar:
+    """The part of Ansible's Templar that the collection uses."""
+
+    def copy_with_new_env(self, available_variables: dict) -> SimpleNamespace:
+        return SimpleNamespace(template=Variables(available_variables).evaluate)
+
+
+def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _variables: dict) -> dict:
+    """Call a module's ``main`` as its own process on a host would."""
+    call.connect()
+    module = importlib.import_module(f"{PLUGINS}.modules.{name.rpartition('.')[2]}")
+    process = _ModuleProcess(_serialize(options), task.check_mode)
+    with mock.patch.object(_module, "_Module", process.start), _own_process():
+        module.main()
+    return _serialize(process.result)
+
+
+class _ModuleProcess:
+    """The part of AnsibleModule that the collection uses."""
+
+    _diff = True
+
+    def __init__(self, options: dict, check_mode: bool) -> None:
+        self.params = options
+        self.check_mode = check_mode
+        self.no_log_values: set[str] = set()
+        self.result: dict = {}
+
+    def start(self, argument_spec: dict, supports_check_mode: bool) -> _ModuleProcess:
+        validated = ArgumentSpecValidator(argument_spec).validate(self.params)
+        assert not validated.error_messages, validated.error_messages
+        self.params = validated.validated_parameters
+        return self
+
+    def warn(self, warning: str) -> None:
+        self.result.setdefault("warnings", []).append(warning)
+
+    def exit_json(self, **result: object) -> None:
+        self.result.update(result)
+
+    def fail_json(self, **result: object) -> None:
+        self.result.update(result, failed=True)
+
+
+def _serialize(value: dict) -> dict:
+    """Return a value as another process receives it. An undefined member is an error, as in Ansible."""
+    return json.loads(json.dumps(value, default=_convert))
+
+
+def _convert(value: object) -> object:
+    return dict(value) if hasattr(value, "keys") else list(value)
+
+
+def _assert(call: Call) -> dict:
+    if call.variables.are_true(call.options["that"]):
+        return {}
+    return {"failed": True, "msg": call.options["fail_msg"]}
+
+
+def _create_directory(call: Call) -> dict:
+    call.connect()
+    assert call.options["state"] == "directory"
+    is_missing = not os.path.isdir(call.options["path"])
+    if is_missing and not call.check_mode:
+        os.makedirs(call.options["path"])
+    return {"changed": is_missing}
+
+
+def _stat(call: Call) -> dict:
+    call.connect()
+    return {"stat": {"exists": os.path.exists(call.options["path"])}}
+
+
+def _manage_service(call: Call) -> dict:
+    call.connect()
+    manager = services.Manager(call.variables["simulated_services"])
+    return manager.run_module(call.options["name"], call.options["state"], call.check_mode)
+
+
+def _gather_facts(call: Call) -> dict:
+    call.connect()
+    python = {"executable": sys.executable, "version": {"major": 3, "minor": 11}}
+    return {"ansible_facts": {"ansible_facts": {"pkg_mgr": "apt", "python": python}}}
+
+
+_BUILTIN: dict[str, Callable[[Call], dict]] = {
+    "assert": _assert,
+    "debug": lambda call: {"msg": call.options["msg"]},
+    "fail": lambda call: {"failed": True, "msg": call.options["msg"]},
+    "file": _create_directory,
+    "service": _manage_service,
+    "set_fact": lambda call: {"ansible_facts": _serialize(call.options)},
+    "stat": _stat,
+    # The role prepare: the libraries are already installed.
+    "setup": _gather_facts,
+    "package": lambda _call: {},
+    "command": lambda _call: {"rc": 0},
+}

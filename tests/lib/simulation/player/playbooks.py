@@ -1,0 +1,309 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Walk through plays, roles, blocks and tasks as Ansible's strategy ``linear`` does, one host after the other."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import jinja2
+import yaml
+from ansible.errors import AnsibleFilterError
+
+from simulation.player import modules
+from simulation.player.runs import Outcome, Run, Site
+from simulation.player.templating import COLLECTION, Variables, mark_templates, match_hosts
+
+_KEYWORDS = {
+    *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
+    *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
+}
+_INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tasks", "include_role", "import_role")}
+
+
+def play(site: Site, run: Run) -> Outcome:
+    """Run a playbook of the collection."""
+    player = _Player(site, run)
+    player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
+    return player.build_outcome()
+
+
+@functools.cache
+def _load(path: Path) -> object:
+    """Return the content of a YAML file. A role's ``defaults`` and ``vars`` are optional."""
+    if not path.exists() and path.parent.name in ("defaults", "vars"):
+        return {}
+    return mark_templates(yaml.load(path.read_bytes(), yaml.CSafeLoader))
+
+
+@dataclass(frozen=True)
+class _Scope:
+    """What a task inherits from the play, roles, includes and blocks around it.
+
+    Attributes:
+        directory: The directory from which task files are included.
+        defaults: The variables that the inventory overrides.
+        variables: The variables that override the inventory, and that facts override.
+        parameters: The variables of dynamic includes, which override facts.
+        conditions: The conditions of blocks and imports, which are evaluated for each task.
+    """
+
+    directory: Path
+    defaults: dict = field(default_factory=dict)
+    variables: dict = field(default_factory=dict)
+    parameters: dict = field(default_factory=dict)
+    conditions: tuple = ()
+    ignore_unreachable: bool = False
+
+    def enter(self, task: dict) -> _Scope:
+        """Return the scope with the keywords of a task or block added."""
+        conditions = task.get("when", [])
+        if not isinstance(conditions, list):
+            conditions = [conditions]
+        return replace(
+            self,
+            variables={**self.variables, **task.get("vars", {})},
+            conditions=(*self.conditions, *conditions),
+            ignore_unreachable=task.get("ignore_unreachable", self.ignore_unreachable),
+        )
+
+    def enter_role(self, name: str) -> _Scope:
+        """Return the scope with a role's variables added."""
+        role = COLLECTION / "roles" / name.rpartition(".")[2]
+        parents = list(self.variables.get("ansible_parent_role_names", []))
+        if "ansible_role_name" in self.variables:
+            parents.append(self.variables["ansible_role_name"])
+        names = {"ansible_role_name": name, "ansible_parent_role_names": parents}
+        return replace(
+            self,
+            directory=role / "tasks",
+            defaults={**self.defaults, **_load(role / "defaults/main.yml")},
+            variables={**self.variables, **_load(role / "vars/main.yml"), **names},
+        )
+
+
+class _HostVariables(Mapping):
+    """The variable ``hostvars``."""
+
+    def __init__(self, player: _Player) -> None:
+        self._player = player
+
+    def raw_get(self, host: str) -> dict:
+        return {**self._player.inventory[host], **self._player.facts[host], **self._player.run.variables}
+
+    __getitem__ = raw_get
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._player.site.hosts)
+
+    def __len__(self) -> int:
+        return len(self._player.site.hosts)
+
+
+class _Player:
+    """One run. The methods that run tasks take a list of hosts, and return those that have not failed."""
+
+    def __init__(self, site: Site, run: Run) -> None:
+        self.site = site
+        self.run = run
+        self.inventory = {name: self._read_inventory(name) for name in ("localhost", *site.hosts)}
+        self.facts: dict[str, dict] = {name: {} for name in self.inventory}
+        self._outcome = Outcome()
+        self._output: list[str] = []
+        #: By host, the failure that no ``rescue`` has handled so far.
+        self._failures: dict[str, dict] = {}
+        self._play_hosts: list[str] = []
+        self._play_variables: dict = {}
+
+    def _read_inventory(self, host: str) -> dict:
+        variables = {
+            "ansible_check_mode": self.run.check_mode,
+            "ansible_inventory_sources": [str(self.site.inventory)],
+            "groups": {"all": list(self.site.hosts), "ungrouped": list(self.site.hosts)},
+            "inventory_hostname": host,
+            "ansible_facts": {},
+            **self.site.shared,
+        }
+        if self.run.limit:
+            variables["ansible_limit"] = self.run.limit
+        if host in self.site.hosts:
+            variables.update(self.site.hosts[host], inventory_dir=str(self.site.inventory.parent))
+        return variables
+
+    def build_outcome(self) -> Outcome:
+        failures = [{"host": host, **result} for host, result in self._failures.items()]
+        return replace(self._outcome, succeeded=not failures, failures=failures, output="\n".join(self._output))
+
+    def run_playbook(self, path: Path, variables: dict) -> bool:
+        """Run the plays of a file. Return False if all hosts of one have failed, which ends the run."""
+        for entry in _load(path):
+            imported = entry.get("ansible.builtin.import_playbook")
+            if imported:
+                goes_on = self.run_playbook(path.parent / imported, entry.get("vars", {}))
+            else:
+                goes_on = self._run_play(entry, path.parent, variables)
+            if not goes_on:
+                return False
+        return True
+
+    def _run_play(self, entry: dict, directory: Path, inherited: dict) -> bool:
+        variables = {**inherited, **entry.get("vars", {})}
+        for name in entry.get("vars_files", ()):
+            variables.update(_load(directory / name))
+        self._play_variables = {**variables, **self.run.variables}
+
+        known = Variables({**self._play_variables, "groups": self.inventory["localhost"]["groups"]})
+        hosts = match_hosts(known.evaluate(entry["hosts"]), list(self.site.hosts))
+        if self.run.limit:
+            hosts = [host for host in hosts if host in self.run.limit.split(",")]
+        self._play_hosts = hosts
+        hosts = [host for host in hosts if host not in self._failures]
+        return not hosts or bool(self._run_tasks(entry["tasks"], hosts, _Scope(directory, variables=variables)))
+
+    def _read_variables(self, host: str, scope: _Scope) -> Variables:
+        active = [name for name in self._play_hosts if name not in self._failures]
+        return Variables(
+            {
+                **scope.defaults,
+                **self.inventory[host],
+                **scope.variables,
+                **self.facts[host],
+                **scope.parameters,
+                **self.run.variables,
+                "ansible_play_batch": active,
+                "ansible_play_hosts": active,
+                "ansible_play_hosts_all": self._play_hosts,
+                "hostvars": _HostVariables(self),
+            }
+        )
+
+    def _run_tasks(self, tasks: list[dict], hosts: list[str], scope: _Scope) -> list[str]:
+        for task in tasks:
+            if not hosts:
+                break
+            (action,) = task.keys() - _KEYWORDS
+            if action == "block":
+                hosts = self._run_block(task, hosts, scope.enter(task))
+            elif action in _INCLUDES:
+                hosts = self._include(task, action, hosts, scope.enter(task))
+            elif "never" not in task.get("tags", ()):
+                hosts = self._run_task(task, action, hosts, scope.enter(task))
+        return hosts
+
+    def _run_block(self, block: dict, hosts: list[str], scope: _Scope) -> list[str]:
+        succeeded = self._run_tasks(block["block"], hosts, scope)
+        if "rescue" in block:
+            failed = [host for host in hosts if host not in succeeded and not self._is_unreachable(host)]
+            for host in failed:
+                self.facts[host].update(ansible_failed_result=self._failures.pop(host), ansible_failed_task={})
+            succeeded += self._run_tasks(block["rescue"], failed, scope)
+
+        reachable = [host for host in hosts if not self._is_unreachable(host)]
+        finished = self._run_tasks(block.get("always", []), reachable, scope)
+        return [host for host in finished if host in succeeded]
+
+    def _is_unreachable(self, host: str) -> bool:
+        return bool(self._failures.get(host, {}).get("unreachable"))
+
+    def _include(self, task: dict, action: str, hosts: list[str], scope: _Scope) -> list[str]:
+        """Run a task file or role. The hosts that include the same file for the same item run it together."""
+        is_dynamic = "include" in action
+        inclusions: dict[str, tuple[object, dict, list[str]]] = {}
+        for host in hosts[:1] if task.get("run_once") else hosts:
+            for item in self._list_items(task, host, scope):
+                variables = self._read_variables(host, replace(scope, parameters={**scope.parameters, **item}))
+                if not is_dynamic or variables.are_true(list(scope.conditions)):
+                    target = variables.evaluate(task[action])
+                    inclusions.setdefault(json.dumps([target, item]), (target, item, []))[2].append(host)
+
+        failed: set[str] = set()
+        for target, item, including in inclusions.values():
+            inner = scope
+            if is_dynamic:
+                parameters = {**scope.parameters, **task.get("vars", {}), **item}
+                inner = replace(scope, parameters=parameters, conditions=())
+            if action.endswith("role"):
+                inner = inner.enter_role(target["name"])
+                target = target.get("tasks_from", "main.yml")
+            path = inner.directory / target
+            including = [host for host in including if host not in failed]
+            succeeded = self._run_tasks(_load(path), including, replace(inner, directory=path.parent))
+            failed.update(host for host in including if host not in succeeded)
+        return [host for host in hosts if host not in failed]
+
+    def _list_items(self, task: dict, host: str, scope: _Scope) -> list[dict]:
+        """Return the loop variable of each iteration; one empty dictionary for a task without a loop."""
+        if "loop" not in task:
+            return [{}]
+        name = task.get("loop_control", {}).get("loop_var", "item")
+        variables = self._read_variables(host, scope)
+        try:
+            return [{name: item} for item in variables.evaluate(task["loop"])]
+        except jinja2.UndefinedError:
+            if variables.are_true(list(scope.conditions)):
+                raise
+            return []
+
+    def _run_task(self, task: dict, action: str, hosts: list[str], scope: _Scope) -> list[str]:
+        """Run a module on each host. As with enough forks, no host sees another's result of the same task."""
+        if task.get("run_once"):
+            results = dict.fromkeys(hosts, self._run_loop(task, action, hosts[0], scope))
+        else:
+            results = {host: self._run_loop(task, action, host, scope) for host in hosts}
+
+        succeeded = []
+        for host, result in results.items():
+            self.facts[host].update(result.get("ansible_facts", {}))
+            if "register" in task:
+                self.facts[host][task["register"]] = result
+            self._outcome.changed |= result["changed"]
+            is_lost = result.get("unreachable") and not scope.ignore_unreachable
+            if is_lost or (result.get("failed") and not task.get("ignore_errors")):
+                self._failures.setdefault(host, result)
+            else:
+                succeeded.append(host)
+        return succeeded
+
+    def _run_loop(self, task: dict, action: str, host: str, scope: _Scope) -> dict:
+        if "loop" not in task:
+            return self._run_module(task, action, host, scope)
+
+        results = []
+        for item in self._list_items(task, host, scope):
+            result = self._run_module(task, action, host, replace(scope, parameters={**scope.parameters, **item}))
+            results.append({**result, **item, "ansible_loop_var": next(iter(item))})
+        summary = {name: any(result.get(name) for result in results) for name in ("changed", "failed", "unreachable")}
+        return {**summary, "results": results, "skipped": all(result.get("skipped") for result in results)}
+
+    def _run_module(self, task: dict, action: str, host: str, scope: _Scope) -> dict:
+        variables = self._read_variables(host, scope)
+        try:
+            if not variables.are_true(list(scope.conditions)):
+                return {"changed": False, "skipped": True}
+            options = variables.evaluate(task[action]) or {}
+        except AnsibleFilterError as error:
+            return {"changed": False, "failed": True, "msg": str(error), "error_class": "OptionError"}
+
+        check_mode = task.get("check_mode", self.run.check_mode)
+        delegate_to = variables.evaluate(task.get("delegate_to"))
+        call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to)
+        result = {"changed": False, **modules.run(call)}
+        self._output.append(f"{host} {action} {json.dumps(result)}")
+        for remedy in result.get("remedies", ()):
+            if {**remedy, "from": host} not in self._outcome.remedies:
+                self._outcome.remedies.append({**remedy, "from": host})
+        if result.get("unreachable"):
+            return result
+
+        result.setdefault("failed", False)
+        for member in ("changed", "failed"):
+            if f"{member}_when" in task:
+                registered = Variables({**variables.unevaluated, task.get("register", ""): result})
+                result = {**result, member: registered.are_true(task[f"{member}_when"])}
+        return result

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The input and the outcome of one run of a playbook."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+
+@dataclass(frozen=True)
+class Run:
+    """A command line of ``ansible-playbook``."""
+
+    playbook: str
+    variables: dict = field(default_factory=dict)
+    limit: str | None = None
+    check_mode: bool = False
+
+    def __str__(self) -> str:
+        """Return the command as an operator would type it."""
+        words = [self.playbook]
+        if self.variables:
+            words.append(f"-e '{json.dumps(self.variables)}'")
+        if self.limit:
+            words.append(f"--limit {self.limit}")
+        if self.check_mode:
+            words.append("--check")
+        return " ".join(words)
+
+
+@dataclass
+class Site:
+    """Everything that a playbook reaches.
+
+    Attributes:
+        inventory: The path of the inventory, which need not exist.
+        shared: The variables of the group ``all``.
+        hosts: By host name, the host's own variables.
+        unreachable: The names of the hosts that do not answer.
+        before_call: Called before a module starts on a host.
+    """
+
+    inventory: Path
+    shared: dict
+    hosts: dict[str, dict]
+    unreachable: frozenset[str] = frozenset()
+    before_call: Callable[[], None] = lambda: None
+
+
+@dataclass
+class Outcome:
+    """What the operator sees of a run.
+
+    Attributes:
+        changed: Whether a task has reported a change.
+        failures: The results of the tasks that have ended the run for a host.
+        remedies: The remedies that tasks have returned, each with the task's host in ``from``.
+        output: The results of all tasks as text.
+    """
+
+    succeeded: bool = True
+    changed: bool = False
+    was_killed: bool = False
+    failures: list[dict] = field(default_factory=list)
+    remedies: list[dict] = field(default_factory=list)
+    output: str = ""
+
+    @property
+    def message(self) -> str:
+        """The messages of all failures."""
+        return " | ".join(str(failure.get("msg")) for failure in self.failures)

@@ -1,0 +1,194 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""One history in progress: run playbooks on the world, keep the ledger, and check the promises."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from unittest import mock
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
+from simulation import checks, faults
+from simulation.checks import repetition
+from simulation.checks.messages import StatusCheck
+from simulation.checks.transition import Transition
+from simulation.choices import Choices
+from simulation.clock import Clock
+from simulation.faults import Fault
+from simulation.hosts import Host
+from simulation.ledger import Key, Ledger
+from simulation.player.runs import Outcome, Run
+from simulation.world import World
+
+#: Instead of 600,000, which would take longer than the rest of a step.
+_PBKDF2_ITERATIONS = 1000
+
+
+@dataclass(frozen=True)
+class Manner:
+    """How an operator's run goes.
+
+    Attributes:
+        is_previewed: The operator first runs it with ``--check``.
+        is_repeated: The operator runs it again if it succeeds.
+    """
+
+    fault: Fault | None = None
+    is_previewed: bool = False
+    is_repeated: bool = False
+
+    @classmethod
+    def choose(cls, choices: Choices) -> Manner:
+        """Choose at most one of the faults, or else whether to preview and repeat the run."""
+        options = (
+            ("kill", range(1, 25), 0.12),
+            ("full_disk", range(1, 15), 0.04),
+            ("second_run", range(2, 10), 0.05),
+            ("typo", faults.TYPOS, 0.05),
+        )
+        for kind, details, probability in options:
+            detail = choices.maybe(kind, details, probability)
+            if detail:
+                return cls(Fault(kind, detail))
+        return cls(None, choices.flag("preview", 0.15), choices.flag("repeat", 0.15))
+
+
+class Simulation:
+    """What the steps act on.
+
+    Attributes:
+        state: The world after the last step or run.
+        counts: How often each step, run, fault and check was exercised.
+        notes: What the people remember between steps, by subject, such as backups and open decisions.
+        unfinished: By subject, each procedure that an operator has begun and must repeat until it succeeds.
+        last: The last real run.
+    """
+
+    def __init__(self, directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> None:
+        """Create a world in an empty directory. ``play`` runs a playbook, and ``trace`` gets a line about each run."""
+        self.world = World(directory, clock)
+        self.ledger = Ledger(self.world)
+        self.state = self.ledger.observe()
+        self.counts: Counter[str] = Counter()
+        self.notes: dict[str, list] = {}
+        self.unfinished: dict[str, Run] = {}
+        self.last: Transition | None = None
+        self.trace = trace
+        self._play = play
+        self._status_check = StatusCheck(self.world, self.ledger)
+
+    def run(self, run: Run, manner: Manner | None = None) -> Outcome:
+        """Run a playbook in the given manner, and check all promises after each run that this takes."""
+        manner = manner or Manner()
+        self.settle()
+        predicted = self._run_once(replace(run, check_mode=True), None) if manner.is_previewed else None
+        real = self._run_once(run, manner.fault)
+        if predicted:
+            self.counts.update(repetition.check_prediction(predicted, real))
+        if manner.is_repeated and real.outcome.succeeded:
+            self.counts.update(repetition.check_repetition(self._run_once(run, None)))
+
+        self.last = real
+        if real.is_success_of(run.playbook):
+            self.unfinished = {subject: begun for subject, begun in self.unfinished.items() if begun != run}
+        if real.is_success_of("retire_host"):
+            self.world.hosts = [host for host in self.world.hosts if host.name != run.variables["keyops_host"]]
+        return real.outcome
+
+    def settle(self) -> None:
+        """Let a moment pass, in which services are configured and people encrypt to the installed certificates."""
+        self.world.clock.advance(minutes=1)
+        for host in self.world.hosts:
+            host.configure_services()
+        self.state = self.ledger.observe()
+
+    def check_status(self) -> None:
+        """Compare the status with what can really be recovered now."""
+        self.counts.update(self._status_check.run(self.state))
+
+    def _run_once(self, run: Run, fault: Fault | None) -> Transition:
+        before = self.state
+        self._record_accepted_losses()
+        if "keyops_accept_rollback" in run.variables and not run.check_mode:
+            self.ledger.forgotten_holds.clear()
+        with mock.patch.dict(os.environ, self.world.build_environment()):
+            if fault:
+                outcome = fault.play(self._play, self.world, run)
+            else:
+                outcome = self._play(self.world.build_site(), run)
+        self.state = self.ledger.observe()
+
+        result = "is killed" if outcome.was_killed else "succeeds" if outcome.succeeded else "fails"
+        self.trace(f"{run} {result}{': ' if outcome.failures else ''}{outcome.message}")
+        if not run.check_mode:
+            self.counts[f"run: {run.playbook} {result}"] += 1
+        if fault:
+            self.counts[f"fault: {fault.kind} {'strikes' if fault.has_struck else 'comes too late'}"] += 1
+
+        step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state)
+        for check in checks.ALL:
+            self.counts.update(check(step))
+        self._record_what_was_told(step)
+        return step
+
+    def _record_accepted_losses(self) -> None:
+        """Record that ``destroy_unarchived`` accepts the loss of an item's key, its successor and its predecessors."""
+        for host in self.world.hosts:
+            paths = tuple(item["key"] for item in host.items.values() if item.get("destroy_unarchived"))
+            for copy in self.state.copies:
+                copy.key.is_loss_accepted |= copy.path.startswith(paths)
+
+    def _record_what_was_told(self, step: Transition) -> None:
+        if not step.is_success_of("provision"):
+            return
+        for host in step.list_hosts():
+            for item in host.list_present_items().values():
+                key = step.after.find_key(item["key"])
+                if key:
+                    self.ledger.told.users.add((host.directory, key.key_id))
+                    if all(copy.host is host for copy in step.after.copies if copy.key is key):
+                        self.ledger.told.first_users.setdefault(key.key_id, host.name)
+                    self.ledger.told.certificates.update(self.ledger.list_serials(step.after, item["certificate"]))
+
+    def list_declared_keys(self) -> list[Key]:
+        """Return the keys that are at the paths of the inventory's items, in the order of their creation."""
+        paths = set()
+        for host in self.world.hosts:
+            paths.update(item["key"] for item in host.list_present_items().values())
+        declared = {copy.key for copy in self.state.copies if copy.path in paths}
+        return [key for key in self.ledger.keys.values() if key in declared]
+
+    def lacks_decryption_key(self, host: Host) -> bool:
+        """Return whether the file of one of a host's decryption keys is missing."""
+        items = host.list_present_items()
+        return any(items[name]["key"] not in self.state.files for name in items.keys() & {"mail", "backup"})
+
+    def list_archived_keys(self) -> list[Key]:
+        """Return the keys that have a sealed key in the vault, in the order of their creation."""
+        vault = self.state.vault
+        archived = []
+        for key in self.ledger.keys.values():
+            if any(f"sealed/{record['sealed_key']}" in vault.objects for record in vault.records.get(key.key_id, ())):
+                archived.append(key)
+        return archived
+
+    def read_last_id(self, name: str) -> str:
+        """Return the ID that a playbook has last printed, such as ``request_id``, from the controller's ID file."""
+        path = Path(self.world.build_environment()["XDG_STATE_HOME"], "keyops-controller/ids.jsonl")
+        entries = [json.loads(line) for line in path.read_text().splitlines()]
+        return next(entry[name] for entry in reversed(entries) if name in entry)
+
+
+@contextlib.contextmanager
+def start(directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> Iterator[Simulation]:
+    """Provide a simulation whose clock the product uses."""
+    with clock.install(), mock.patch.object(pbes2.encrypt, "__defaults__", (_PBKDF2_ITERATIONS,)):
+        yield Simulation(directory, clock, play, trace)

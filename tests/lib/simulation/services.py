@@ -1,0 +1,111 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A service manager and its services. All state is in files, so it survives a killed run and serves real Ansible too."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+
+#: Of every encrypted key file in the simulation.
+PASSPHRASE = "correct-horse-battery-staple"
+
+
+@dataclass
+class Service:
+    """A service that loads keys and certificates.
+
+    Attributes:
+        files: By the name of each key, the paths of the key and its certificate.
+        state: systemd's ActiveState.
+        fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing.
+        is_stale: Whether it has ignored its last reload.
+        loads: How often it was reloaded or restarted.
+    """
+
+    files: dict[str, list[str]] = field(default_factory=dict)
+    state: str = "inactive"
+    fault: str = ""
+    is_stale: bool = False
+    loads: int = 0
+
+
+class Manager:
+    """The service manager of one host."""
+
+    def __init__(self, directory: Path | str) -> None:
+        """Use the state in this directory."""
+        self.directory = Path(directory)
+
+    def list_names(self) -> list[str]:
+        """Return the names of the installed services."""
+        return sorted(path.stem for path in self.directory.glob("*.json"))
+
+    def read(self, name: str) -> Service:
+        """Return an installed service."""
+        return Service(**json.loads((self.directory / f"{name}.json").read_text()))
+
+    def write(self, name: str, service: Service) -> None:
+        """Install or update a service."""
+        (self.directory / f"{name}.json").write_text(json.dumps(asdict(service)))
+
+    def get_served_path(self, key_name: str) -> Path:
+        """Return the file with the certificates that a running service presents for a key."""
+        return self.directory / f"{key_name}.served"
+
+    def run_module(self, name: str, state: str, check_mode: bool) -> dict:
+        """Return the result of the module ``service``."""
+        if name not in self.list_names():
+            return {"failed": True, "msg": f"Could not find the requested service {name}: host"}
+        status = {"ActiveState": self.read(name).state}
+        if check_mode:
+            return {"changed": state != "started" or status["ActiveState"] != "active", "status": status}
+        if not self.load(name, is_restart=state != "reloaded"):
+            return {"failed": True, "msg": f"Job for {name}.service failed"}
+        return {"changed": True, "status": status}
+
+    def load(self, name: str, is_restart: bool) -> bool:
+        """Reload or restart a service, and return whether that has succeeded. Only a failed restart stops it."""
+        service = self.read(name)
+        service.loads += 1
+        is_restart |= service.state != "active"
+        chains = {key_name: load_chain(*paths) for key_name, paths in service.files.items()}
+        has_succeeded = all(chains.values()) and service.fault != "fails"
+
+        if has_succeeded and not is_restart and service.fault == "ignores":
+            service.is_stale = True
+        elif has_succeeded:
+            service.state = "active"
+            service.is_stale = False
+            for key_name, chain in chains.items():
+                self.get_served_path(key_name).write_bytes(chain)
+        elif is_restart:
+            service.state = "failed"
+            for key_name in chains:
+                self.get_served_path(key_name).unlink(missing_ok=True)
+        self.write(name, service)
+        return has_succeeded
+
+
+def load_chain(key_path: str, certificate_path: str) -> bytes | None:
+    """Return the certificates of a file in PEM, or None unless the first belongs to the key."""
+    try:
+        key = load_private_key(Path(key_path).read_bytes())
+        chain = x509.load_pem_x509_certificates(Path(certificate_path).read_bytes())
+    except (FileNotFoundError, ValueError):
+        return None
+    if chain[0].public_key() != key.public_key():
+        return None
+    return b"".join(certificate.public_bytes(serialization.Encoding.PEM) for certificate in chain)
+
+
+def load_private_key(content: bytes) -> object:
+    """Return the private key in a PEM file. Raise ValueError if there is none."""
+    passphrase = PASSPHRASE.encode() if b"ENCRYPTED PRIVATE KEY" in content else None
+    return serialization.load_pem_private_key(content, passphrase)

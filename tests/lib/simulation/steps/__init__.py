@@ -1,0 +1,12 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Everything that can happen in a history. Importing a file registers its steps."""
+
+from __future__ import annotations
+
+from simulation.steps import agents, events, incidents, inventory, keys, repairs, retention, routine
+from simulation.steps.registry import STEPS
+
+__all__ = ["STEPS", "agents", "events", "incidents", "inventory", "keys", "repairs", "retention", "routine"]

@@ -1,0 +1,158 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Things break and are repaired, and backups are made and restored."""
+
+from __future__ import annotations
+
+import copy
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+from simulation.choices import Choices, NotApplicable
+from simulation.ledger import Told
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps import inventory
+from simulation.steps.registry import step
+from simulation.vault_reader import copy_vault
+
+
+@dataclass(frozen=True)
+class VaultCopy:
+    """A copy of the vault, and what the product had been told by then."""
+
+    path: Path
+    told: Told
+
+
+@step("outages", weight=2)
+def break_service(simulation: Simulation, choices: Choices) -> None:
+    """Make a service fail to reload and restart, or ignore reloads."""
+    host = choices.one("host", simulation.world.hosts)
+    name = choices.one("service", [name for name in host.manager.list_names() if host.manager.read(name).files])
+    host.set_service_fault(name, choices.one("fault", ["fails", "ignores"]))
+
+
+@step("outages", weight=1)
+def stop_ca(simulation: Simulation, _choices: Choices) -> None:
+    """Take the CA out of service."""
+    world = simulation.world
+    if world.authority.is_down:
+        raise NotApplicable
+    world.authority.set_down(True, world.is_ca_on_controller)
+
+
+@step("outages", weight=1)
+def disconnect_host(simulation: Simulation, choices: Choices) -> None:
+    """Make a host unreachable."""
+    choices.one("host", [host for host in simulation.world.hosts if host.is_reachable]).is_reachable = False
+
+
+@step("outages", weight=6)
+def end_outages(simulation: Simulation, _choices: Choices) -> None:
+    """Bring back the CA and all hosts, and remove the services' faults. A service that is down stays down."""
+    if not remove_faults(simulation):
+        raise NotApplicable
+
+
+def remove_faults(simulation: Simulation) -> bool:
+    """End all outages, and return whether there was any."""
+    world = simulation.world
+    had_fault = world.authority.is_down
+    world.authority.set_down(False, world.is_ca_on_controller)
+    for host in world.hosts:
+        had_fault |= not host.is_reachable
+        host.is_reachable = True
+        for name in host.manager.list_names():
+            if host.manager.read(name).fault:
+                had_fault = True
+                host.set_service_fault(name, "")
+    return had_fault
+
+
+@step("routine", weight=2)
+def renew_ca(simulation: Simulation, _choices: Choices) -> None:
+    """Renew the CA's certificate in its last half year, or after it has expired."""
+    world = simulation.world
+    if (world.authority.certificate.not_valid_after_utc - world.clock.now()).days > 180:
+        raise NotApplicable
+    world.authority.renew()
+
+
+@step("losses", weight=1)
+def delete_key(simulation: Simulation, choices: Choices) -> None:
+    """Delete a key's file by accident."""
+    host, name = inventory.choose_item(simulation, choices)
+    path = Path(host.items[name]["key"])
+    if not path.exists():
+        raise NotApplicable
+    path.unlink()
+
+
+@step("losses", weight=1)
+def reinstall_host(simulation: Simulation, choices: Choices) -> None:
+    """Give a host a new disk."""
+    choices.one("host", simulation.world.hosts).install()
+
+
+@step("backups", weight=2)
+def back_up(simulation: Simulation, _choices: Choices) -> None:
+    """Back up the vault and every host."""
+    backups = simulation.notes.setdefault("backups", [])
+    directory = simulation.world.directory / "backups" / str(len(backups))
+    directory.mkdir(parents=True, mode=0o700)
+    for host in simulation.world.hosts:
+        shutil.copytree(host.disk, directory / host.directory.name)
+    copy_vault(simulation.world.vault_path, directory / "vault.db")
+    backups.append(VaultCopy(directory / "vault.db", copy.deepcopy(simulation.ledger.told)))
+
+
+def _choose_backup(simulation: Simulation, choices: Choices) -> VaultCopy:
+    return choices.one("age", dict(enumerate(simulation.notes.get("backups", [])[::-1])))
+
+
+@step("backups", weight=1.5)
+def restore_host_backup(simulation: Simulation, choices: Choices) -> None:
+    """Restore a host's whole disk or copy its old key files back, and reboot it."""
+    directory = _choose_backup(simulation, choices).path.parent
+    host = choices.one("host", [host for host in simulation.world.hosts if (directory / host.directory.name).exists()])
+    backup = directory / host.directory.name
+    if choices.flag("only_keys", 0.4):
+        shutil.copytree(backup / "keys", host.keys_dir, dirs_exist_ok=True)
+    else:
+        shutil.rmtree(host.disk)
+        shutil.copytree(backup, host.disk)
+    host.reboot()
+
+
+@step("backups", weight=1.5)
+def restore_vault_backup(simulation: Simulation, choices: Choices) -> None:
+    """Put an old backup in the vault's place, and keep the newer file."""
+    backup = _choose_backup(simulation, choices)
+    ledger = simulation.ledger
+    newer = simulation.notes.setdefault("newer vaults", [])
+    path = backup.path.with_name(f"newer-{len(simulation.notes['backups'])}-{len(newer)}.db")
+    copy_vault(simulation.world.vault_path, path)
+    newer.append(VaultCopy(path, ledger.told))
+
+    copy_vault(backup.path, simulation.world.vault_path)
+    ledger.forgotten_holds.update(ledger.told.holds)
+    ledger.told = copy.deepcopy(backup.told)
+    simulation.notes["rollbacks"] = [simulation.world.controller]
+
+
+@step("backups", weight=5)
+def accept_rollback(simulation: Simulation, choices: Choices) -> None:
+    """Accept a restored backup, after merging the newer file if the operator thinks of it."""
+    if not simulation.notes.get("rollbacks"):
+        raise NotApplicable
+    merges = choices.flag("merge", 0.6)
+    manner = Manner.choose(choices)
+    newer = simulation.notes["newer vaults"][-1]
+    if merges and simulation.run(Run("merge", {"keyops_vault_copy": str(newer.path)})).succeeded:
+        simulation.ledger.told.holds.update(newer.told.holds)
+    if simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"}), manner).succeeded:
+        simulation.notes["rollbacks"] = []

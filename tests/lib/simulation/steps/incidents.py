@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keys are stolen, and hosts are compromised or retired. Each procedure is repeated until it has succeeded."""
+
+from __future__ import annotations
+
+from simulation.choices import Choices
+from simulation.hosts import Host
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps.registry import step
+
+
+@step("incidents", weight=3)
+def steal_key(simulation: Simulation, choices: Choices) -> None:
+    """Report a stolen key: usually one in use, and sometimes any that has ever existed on a host."""
+    known = simulation.list_declared_keys()
+    if choices.flag("old", 0.25):
+        told = {key_id for _directory, key_id in simulation.ledger.told.users}
+        known = [key for key in simulation.ledger.keys.values() if key.key_id in told]
+    key = choices.one("key", known)
+    variables = {"keyops_compromised_keys": [key.key_id], "keyops_reason": f"{key.name} is in a public backup"}
+    if choices.flag("revoke_first", 0.2):
+        variables["keyops_revoke_first"] = True
+    _begin(simulation, key.name, Run("compromise", variables), Manner.choose(choices))
+
+
+@step("incidents", weight=1)
+def break_into_host(simulation: Simulation, choices: Choices) -> None:
+    """Report a compromised host."""
+    host = choices.one("host", [host for host in simulation.world.hosts if not host.is_out_of_service])
+    manner = Manner.choose(choices)
+    told = simulation.ledger.told
+    on_host = {copy.key.key_id for copy in simulation.state.copies if copy.host is host}
+    told.host_thefts[host.name] = [key_id for key_id in on_host if told.first_users.get(key_id) == host.name]
+    host.is_out_of_service = True
+    variables = {"keyops_compromised_host": host.name, "keyops_reason": f"break-in at {simulation.world.clock.now()}"}
+    _begin(simulation, host.name, Run("compromise", variables), manner)
+
+
+@step("incidents", weight=3)
+def rebuild_host(simulation: Simulation, choices: Choices) -> None:
+    """Reinstall a compromised host, report that, and provision it."""
+    hosts = [host for host in simulation.world.hosts if host.name in simulation.unfinished]
+    host = choices.one("host", [host for host in hosts if simulation.unfinished[host.name].playbook == "compromise"])
+    manner = Manner.choose(choices)
+    if simulation.run(declare_rebuilt(simulation, host), manner).succeeded:
+        simulation.run(Run("provision", limit=host.name))
+
+
+def declare_rebuilt(simulation: Simulation, host: Host) -> Run:
+    """Reinstall a compromised host unless that is done, and return the run that reports it."""
+    if host.is_out_of_service:
+        host.install()
+        host.is_out_of_service = False
+    begun = simulation.unfinished[host.name]
+    simulation.unfinished[host.name] = Run("compromise", {**begun.variables, "keyops_rebuilt": True})
+    return simulation.unfinished[host.name]
+
+
+@step("hosts", weight=1.5)
+def retire_host(simulation: Simulation, choices: Choices) -> None:
+    """Retire a host, unless it is the last one in service."""
+    in_service = [host for host in simulation.world.hosts if host.name not in simulation.unfinished]
+    host = choices.one("host", in_service if len(in_service) > 1 else [])
+    variables = {"keyops_host": host.name, "keyops_reason": "replaced"}
+    is_gone = choices.flag("gone", 0.25)
+    manner = Manner.choose(choices)
+    host.is_out_of_service = True
+    if is_gone:
+        variables["keyops_host_is_gone"] = True
+        host.install()
+        simulation.world.hosts.remove(host)
+    _begin(simulation, host.name, Run("retire_host", variables), manner)
+
+
+@step("routine", weight=4)
+def continue_procedure(simulation: Simulation, choices: Choices) -> None:
+    """Repeat the playbook of an unfinished compromise or retirement."""
+    simulation.run(choices.one("of", simulation.unfinished), Manner.choose(choices))
+
+
+def _begin(simulation: Simulation, subject: str, run: Run, manner: Manner) -> None:
+    simulation.unfinished[subject] = run
+    simulation.run(run, manner)

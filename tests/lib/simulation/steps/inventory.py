@@ -1,0 +1,117 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Operators edit the inventory. Most edits are applied at once."""
+
+from __future__ import annotations
+
+from simulation import hosts
+from simulation.choices import Choices, NotApplicable
+from simulation.hosts import Host
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps.registry import step
+
+_MAX_HOSTS = 3
+_MAX_KEYS_PER_HOST = 3
+#: By name, options that an operator may set in any item.
+_EDITS = {
+    "algorithm": {"algorithm": "ec-p384"},
+    "reuse_key": {"reuse_key": True},
+    "split_shared": {"split_shared": True},
+    "absent": {"state": "absent"},
+    "expendable": {"destroy_unarchived": True},
+}
+
+
+def choose_item(simulation: Simulation, choices: Choices) -> tuple[Host, str]:
+    """Choose a host, and the name of one of its keys that should exist."""
+    host = choices.one("host", simulation.world.hosts)
+    return host, choices.one("item", list(host.list_present_items()))
+
+
+def choose_provision(host: Host, choices: Choices) -> tuple[Run, Manner] | None:
+    """Choose whether and how the operator provisions a host right after a change."""
+    if not choices.flag("provision", 0.75):
+        return None
+    return Run("provision", limit=host.name), Manner.choose(choices)
+
+
+@step("inventory", weight=3)
+def add_key(simulation: Simulation, choices: Choices) -> None:
+    """Declare another key."""
+    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < _MAX_KEYS_PER_HOST])
+    name = choices.one("item", [name for name in hosts.KEY_NAMES if name not in host.items])
+    provision = choose_provision(host, choices)
+    host.add_item(name)
+    if provision:
+        simulation.run(*provision)
+
+
+@step("inventory", weight=3)
+def edit_key(simulation: Simulation, choices: Choices) -> None:
+    """Set an option of a key, or add a name to its certificate."""
+    host, name = choose_item(simulation, choices)
+    edit = choices.one("set", [*_EDITS, "names"])
+    provision = choose_provision(host, choices)
+    item = host.items[name]
+    if edit != "names":
+        item.update(_EDITS[edit])
+    elif "request" in item:
+        names = item["request"].setdefault("subject_alt_name", [f"DNS:{name}.example.com"])
+        names.append(f"DNS:{name}{len(names)}.example.com")
+    if provision:
+        simulation.run(*provision)
+
+
+@step("inventory", weight=2)
+def remove_key(simulation: Simulation, choices: Choices) -> None:
+    """Have ``provision`` remove a key, and delete its item once that has succeeded."""
+    host, name = choose_item(simulation, choices)
+    manner = Manner.choose(choices)
+    host.items[name]["state"] = "absent"
+    if simulation.run(Run("provision", limit=host.name), manner).succeeded and not manner.fault:
+        del host.items[name]
+
+
+@step("inventory", weight=0.5)
+def forget_key(simulation: Simulation, choices: Choices) -> None:
+    """Delete a key's item, and leave the key on its host."""
+    host, name = choose_item(simulation, choices)
+    if len(host.items) == 1 or name == "alice":
+        raise NotApplicable
+    del host.items[name]
+
+
+@step("inventory", weight=1)
+def add_host(simulation: Simulation, choices: Choices) -> None:
+    """Install another host."""
+    if len(simulation.world.hosts) >= _MAX_HOSTS:
+        raise NotApplicable
+    name = choices.one("item", ["www", "mail", "shop"])
+    manner = Manner.choose(choices)
+    host = simulation.world.add_host(name)
+    simulation.run(Run("provision", limit=host.name), manner)
+
+
+@step("hosts", weight=1)
+def rename_host(simulation: Simulation, choices: Choices) -> None:
+    """Give a host another name in the inventory."""
+    host = choices.one("host", [host for host in simulation.world.hosts if not host.is_out_of_service])
+    host.name += "b"
+
+
+@step("hosts", weight=0.5)
+def drop_host(simulation: Simulation, choices: Choices) -> None:
+    """Scrap a host without retiring it."""
+    world = simulation.world
+    host = choices.one("host", [host for host in world.hosts[1:] if not host.is_out_of_service])
+    world.hosts.remove(host)
+    host.install()
+
+
+@step("backups", weight=1)
+def switch_controller(simulation: Simulation, _choices: Choices) -> None:
+    """Work from the other of two controllers, which has its own memory of the vault."""
+    simulation.world.controller = "second" if simulation.world.controller == "first" else "first"

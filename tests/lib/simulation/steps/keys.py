@@ -1,0 +1,175 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keys come from outside, go to their owners, and are recovered."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import yaml
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.serialization import pkcs12
+
+from simulation import pki, services
+from simulation.choices import Choices
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps import agents, inventory
+from simulation.steps.registry import step
+
+
+@step("outside", weight=1)
+def adopt(simulation: Simulation, choices: Choices) -> None:
+    """Find a TLS key that another program has generated, and declare it as ``adopt`` proposes."""
+    world = simulation.world
+    host = choices.one("host", [host for host in world.hosts if not any(host.keys_dir.glob("legacy*"))])
+    manner = Manner.choose(choices)
+    key = pki.generate_key()
+    pki.write_key(host.keys_dir / "legacy.key", key)
+    (host.keys_dir / "legacy.pem").write_bytes(world.authority.issue("old.example.com", key.public_key(), signs=True))
+
+    directory = world.desk / f"adopt-{len(simulation.ledger.keys)}"
+    simulation.run(Run("adopt", {"keyops_adopt_dir": str(directory)}, host.name), manner)
+    for path in directory.glob(f"{host.name}.yml"):
+        for item in yaml.safe_load(path.read_text())["keyops_keys"] or ():
+            if item["key"].endswith("legacy.key"):
+                host.declare("legacy", item)
+
+
+@step("outside", weight=1)
+def import_key(simulation: Simulation, choices: Choices) -> None:
+    """Import a PKCS#12 file with an old mail key, which may also have a certificate for signing."""
+    host = choices.one("host", simulation.world.hosts)
+    signs = choices.flag("signs", 0.3)
+    manner = Manner.choose(choices)
+    key = simulation.ledger.add_key(pki.generate_key())
+    directory = host.disk / f"old-{key.name}"
+    directory.mkdir(mode=0o700)
+
+    chain = simulation.world.authority.issue("bob.example.com", key.private_key.public_key(), signs)
+    encryption = serialization.BestAvailableEncryption(services.PASSPHRASE.encode())
+    certificate = x509.load_pem_x509_certificate(chain)
+    content = pkcs12.serialize_key_and_certificates(b"bob", key.private_key, certificate, None, encryption)
+    (directory / "bob.p12").write_bytes(content)
+    (host.disk / "list.csv").touch(0o600)
+    (host.disk / "list.csv").write_text(f"file,owner,password\nbob.p12,bob,{services.PASSPHRASE}\n")
+
+    variables = {"keyops_import_dir": str(directory), "keyops_import_list": str(host.disk / "list.csv")}
+    key.has_messages = not signs
+    key.signs_in_keystore = signs
+    simulation.run(Run("import_keys", {"keyops_host": host.name, **variables}), manner)
+
+
+@step("outside", weight=1.5)
+def deliver(simulation: Simulation, choices: Choices) -> None:
+    """Generate a key for a person, export it, and remove it from the host."""
+    host = choices.one("host", simulation.world.hosts)
+    manner = Manner.choose(choices)
+    if "alice" not in host.items:
+        item = host.add_item("alice")
+        export = {
+            "dest": str(host.disk / "alice.p12"),
+            "profile": "windows",
+            "password": services.PASSPHRASE,
+            "keys": [{"key": item["key"], "certificate": item["certificate"]}],
+        }
+        host.variables["keyops_exports"] = [export]
+        simulation.run(Run("provision", limit=host.name))
+    simulation.run(Run("deliver", limit=host.name), manner)
+
+
+@step("outside", weight=2)
+def share_key(simulation: Simulation, choices: Choices) -> None:
+    """Copy a key and its certificate to another host, as for a cluster."""
+    source, name = inventory.choose_item(simulation, choices)
+    paths = [Path(source.items[name][option]) for option in ("key", "certificate")]
+    is_complete = name not in ("alice", "legacy") and all(path.exists() for path in paths)
+    targets = [host for host in simulation.world.hosts if is_complete and not any(host.keys_dir.glob(f"{name}.*"))]
+    target = choices.one("to", [host for host in targets if name not in host.items])
+    provision = inventory.choose_provision(target, choices)
+    for path in paths:
+        shutil.copy(path, target.keys_dir)
+    target.add_item(name)
+    if provision:
+        simulation.run(*provision)
+
+
+@step("signing", weight=1.5)
+def mislabel_key(simulation: Simulation, choices: Choices) -> None:
+    """Declare a copy of a TLS key as a decryption key. The copy has lost its usage, and may lack its certificate."""
+    signing = {copy.key.name: copy for copy in simulation.state.copies if copy.shows_signing}
+    original = choices.one("key", signing)
+    host = choices.one("host", [host for host in simulation.world.hosts if "copy" not in host.items])
+    has_certificate = choices.flag("with_certificate", 0.5)
+    manner = Manner.choose(choices)
+
+    directory = host.disk / "copies"
+    directory.mkdir(mode=0o700, exist_ok=True)
+    pki.write_key(directory / "copy.key", original.key.private_key)
+    if has_certificate:
+        certificate = simulation.world.authority.issue("www.example.com", original.key.private_key.public_key(), True)
+        (directory / "copy.pem").write_bytes(certificate)
+    host.declare("copy", {"key": str(directory / "copy.key"), "usage": "key_agreement", "accept_declared_usage": True})
+    simulation.run(Run("archive", limit=host.name), manner)
+    del host.items["copy"]
+    shutil.rmtree(directory)
+
+
+@step("signing", weight=1)
+def certify_for_signing(simulation: Simulation, choices: Choices) -> None:
+    """Have the CA issue a TLS certificate for a decryption key by hand, and put it beside the key."""
+    copies = {copy.key.name: copy for copy in simulation.state.copies if copy.key.has_messages}
+    copy = choices.one("key", copies)
+    playbook = choices.one("then", ["archive", "audit", "provision"])
+    certificate = simulation.world.authority.issue("web.example.com", copy.key.private_key.public_key(), signs=True)
+    Path(copy.path).with_name(f"web-{copy.key.name}.crt").write_bytes(certificate)
+    simulation.run(Run(playbook, {"keyops_audit_trust_anchors": [str(simulation.world.authority.certificate_path)]}))
+
+
+@step("outside", weight=2)
+def certify_by_hand(simulation: Simulation, choices: Choices) -> None:
+    """Answer the CSR of a key without an issuer."""
+    host = choices.one("host", [host for host in simulation.world.hosts if any(host.keys_dir.glob("partner.csr*"))])
+    suffix = ".next" if (host.keys_dir / "partner.csr.next").exists() else ""
+    answer_request(simulation, host.keys_dir / f"partner.csr{suffix}", host.keys_dir / f"partner.pem{suffix}")
+
+
+def answer_request(simulation: Simulation, request: Path, certificate: Path) -> None:
+    """Have the CA issue a TLS certificate for a CSR by hand."""
+    public_key = x509.load_pem_x509_csr(request.read_bytes()).public_key()
+    certificate.write_bytes(simulation.world.authority.issue("partner.example.com", public_key, signs=True))
+
+
+@step("recovery", weight=2)
+def recover_key(simulation: Simulation, choices: Choices) -> None:
+    """Request any archived key, collect the approvals, and recover it to a directory of its own."""
+    host = choices.one("host", simulation.world.hosts)
+    key = choices.one("key", simulation.list_archived_keys())
+    manner = Manner.choose(choices)
+    owner = simulation.state.vault.records[key.key_id][-1]["key_owner"]
+    variables = {"keyops_host": host.name, "keyops_key_owner": owner, "keyops_reason": "old mail"}
+    if not simulation.run(Run("request", {**variables, "keyops_request_key_ids": [key.key_id]})).succeeded:
+        return
+    request_id = simulation.read_last_id("request_id")
+    agents.exchange_letters(simulation, rounds=1)
+
+    directory = host.disk / "recovered"
+    variables.update(keyops_request_id=request_id, keyops_recover_into={"folder": str(directory)})
+    simulation.run(Run("recover", variables), manner)
+    if directory.exists():
+        shutil.rmtree(directory)
+
+
+@step("recovery", weight=2)
+def restore_host(simulation: Simulation, choices: Choices) -> None:
+    """Request the keys that a host has lost, collect the approvals, and restore the keys."""
+    host = choices.one("host", [host for host in simulation.world.hosts if simulation.lacks_decryption_key(host)])
+    manner = Manner.choose(choices)
+    run = Run("restore_host", {"keyops_host": host.name})
+    simulation.run(run)
+    agents.exchange_letters(simulation, rounds=1)
+    simulation.run(run, manner)

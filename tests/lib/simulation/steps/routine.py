@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The passing of time, and the playbooks that run all the time."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from simulation.choices import Choices
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps.registry import step
+
+
+@step("start", weight=0)
+def fleet(simulation: Simulation, choices: Choices) -> None:
+    """Set up a web server and a mail server, and provision them. Every history begins with this."""
+    world = simulation.world
+    world.is_ca_on_controller = not choices.flag("remote_ca", 0.3)
+    if choices.flag("short_retention", 0.5):
+        world.variables["keyops_rotate_keep"] = "1d"
+    world.add_host("www")
+    world.add_host("mail", "smtp")
+    simulation.run(Run("provision"))
+
+
+@step("routine", weight=6)
+def wait(simulation: Simulation, choices: Choices) -> None:
+    """Let time pass, during which all scheduled jobs are missed."""
+    simulation.world.clock.advance(days=choices.one("days", [0.2, 2, 15, 35, 65, 100, 200, 400]))
+
+
+@step("routine", weight=6)
+def scheduled_rotate(simulation: Simulation, choices: Choices) -> None:
+    """Let time pass, and then run the scheduled rotation."""
+    days = choices.one("days", [1, 25, 65, 70, 85])
+    manner = Manner.choose(choices)
+    simulation.world.clock.advance(days=days)
+    simulation.run(Run("rotate"), manner)
+
+
+@step("routine", weight=6)
+def rotate(simulation: Simulation, choices: Choices) -> None:
+    """Rotate the keys that are due, one key, or all keys."""
+    limit = _choose_limit(simulation, choices)
+    variables = {}
+    key = choices.maybe("key", list(simulation.list_declared_keys()), 0.3)
+    if key:
+        variables["keyops_rotate_key_ids"] = [key.key_id]
+    elif choices.flag("all", 0.3):
+        variables["keyops_rotate_before"] = times.format_time(simulation.world.clock.now())
+    simulation.run(Run("rotate", variables, limit), Manner.choose(choices))
+
+
+@step("routine", weight=7)
+def provision(simulation: Simulation, choices: Choices) -> None:
+    """Apply the inventory."""
+    simulation.run(Run("provision", limit=_choose_limit(simulation, choices)), Manner.choose(choices))
+
+
+@step("routine", weight=2)
+def archive(simulation: Simulation, choices: Choices) -> None:
+    """Archive the existing keys."""
+    simulation.run(Run("archive", limit=_choose_limit(simulation, choices)), Manner.choose(choices))
+
+
+@step("routine", weight=1)
+def status(simulation: Simulation, _choices: Choices) -> None:
+    """Show the status."""
+    simulation.run(Run("status"))
+
+
+@step("routine", weight=1)
+def audit(simulation: Simulation, choices: Choices) -> None:
+    """Audit the fleet, which may freeze keys."""
+    simulation.run(Run("audit"), Manner.choose(choices))
+
+
+def _choose_limit(simulation: Simulation, choices: Choices) -> str | None:
+    return choices.maybe("limit", [host.name for host in simulation.world.hosts], 0.4)

@@ -1,0 +1,154 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read and decrypt a SQLite vault as docs/formats.md specifies, without any code of the collection."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+import shutil
+import sqlite3
+import tempfile
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+from asn1crypto import parser
+from Cryptodome.Protocol.SecretSharing import Shamir
+from cryptography.hazmat.primitives import hashes, keywrap, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+from cryptography.hazmat.primitives.kdf.x963kdf import X963KDF
+
+from simulation import pki
+from simulation.people import Agent
+
+_AES256_WRAP = bytes.fromhex("300b060960864801650304012d")
+#: ECC-CMS-SharedInfo (RFC 5753) and CMSORIforKEMOtherInfo (RFC 9629) for that algorithm.
+_ECDH_INFO = b"\x30\x15" + _AES256_WRAP + bytes.fromhex("a206040400000100")
+_KEM_INFO = b"\x30\x10" + _AES256_WRAP + bytes.fromhex("020120")
+
+
+def copy_vault(source: Path, target: Path) -> None:
+    """Copy a vault file with its write-ahead log, which a killed run leaves behind."""
+    for suffix in ("-shm", "-wal", ""):
+        Path(f"{target}{suffix}").unlink(missing_ok=True)
+    for suffix in ("", "-wal"):
+        if Path(f"{source}{suffix}").exists():
+            shutil.copy(f"{source}{suffix}", f"{target}{suffix}")
+
+
+class VaultContents:
+    """The objects of a vault at one moment."""
+
+    def __init__(self, path: Path) -> None:
+        """Read a copy of the vault, so that the original stays exactly as the product has left it."""
+        self.objects: dict[str, bytes] = {}
+        with tempfile.TemporaryDirectory(dir=path.parents[1]) as directory:
+            copy_vault(path, Path(directory, "copy.db"))
+            with contextlib.closing(sqlite3.connect(f"{directory}/copy.db")) as connection:
+                if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'object'").fetchone():
+                    self.objects = dict(connection.execute("SELECT path, content FROM object ORDER BY number"))
+
+        #: By key ID, the key's revisions.
+        self.records: dict[str, list[dict]] = {}
+        for name, content in self.objects.items():
+            if name.startswith("records/"):
+                self.records.setdefault(name.split("/")[1], []).append(_parse_json(content))
+
+    def has(self, prefix: str) -> bool:
+        """Return whether the name of any object begins with this text."""
+        return any(name.startswith(prefix) for name in self.objects)
+
+    def can_open(self, key_id: str, agents: Collection[Agent]) -> bool:
+        """Return whether these agents together can decrypt a revision of a key."""
+        for record in self.records.get(key_id, ()):
+            sealed_key = self.objects.get(f"sealed/{record['sealed_key']}")
+            for index, group in enumerate(record["groups"] if sealed_key else ()):
+                shares = tuple(self._decrypt_shares(group, agents))[: group["threshold"]]
+                if len(shares) == group["threshold"] and _open_sealed_key(sealed_key, index, shares) == key_id:
+                    return True
+        return False
+
+    def list_holders(self, key_id: str, agents: Collection[Agent]) -> frozenset[str]:
+        """Return the names of those of these agents whom a revision of a key lists."""
+        holders = set()
+        for record in self.records[key_id]:
+            for group in record["groups"]:
+                holders.update(holder["agent_id"] for holder in group["agents"])
+        return frozenset(agent.name for agent in agents if agent.agent_id in holders)
+
+    def _decrypt_shares(self, group: dict, agents: Collection[Agent]) -> Iterator[bytes]:
+        by_id = {agent.agent_id: agent for agent in agents}
+        for holder in group["agents"]:
+            agent = by_id.get(holder["agent_id"])
+            name = f"{holder['agent_id']}/{holder['share']}"
+            if agent and f"shares/{name}" in self.objects:
+                yield _decrypt_share(self.objects[f"shares/{name}"], agent)
+            elif agent and f"layered/{name}" in self.objects:
+                yield _decrypt_share(_remove_layer(self.objects[f"layered/{name}"], agent), agent)
+
+
+_parse_json = functools.lru_cache(maxsize=4096)(json.loads)
+
+
+def _split(element: bytes) -> list[bytes]:
+    """Return the members of a constructed DER element."""
+    rest = _get_content(element)
+    members = []
+    while rest:
+        length = parser.peek(rest)
+        members.append(rest[:length])
+        rest = rest[length:]
+    return members
+
+
+def _get_content(element: bytes) -> bytes:
+    return parser.parse(element)[4]
+
+
+def _read_envelope(message: bytes) -> list[bytes]:
+    """Return the members of a ContentInfo's AuthEnvelopedData (RFC 5083)."""
+    return _split(_split(_split(message)[1])[0])
+
+
+def _decrypt(envelope: list[bytes], wrapping_key: bytes, wrapped_key: bytes) -> bytes:
+    _content_type, algorithm, ciphertext = _split(envelope[2])
+    nonce = _get_content(_split(_split(algorithm)[1])[0])
+    key = keywrap.aes_key_unwrap(wrapping_key, _get_content(wrapped_key))
+    return AESGCM(key).decrypt(nonce, _get_content(ciphertext) + _get_content(envelope[3]), None)
+
+
+@functools.lru_cache(maxsize=4096)
+def _decrypt_share(message: bytes, agent: Agent) -> bytes:
+    envelope = _read_envelope(message)
+    _version, originator, _algorithm, recipients = _split(_split(envelope[1])[0])
+    point = _get_content(_split(_split(originator)[0])[1])[1:]
+    peer = ec.EllipticCurvePublicKey.from_encoded_point(agent.encryption_key.curve, point)
+    wrapping_key = X963KDF(hashes.SHA256(), 32, _ECDH_INFO).derive(agent.encryption_key.exchange(ec.ECDH(), peer))
+    return _decrypt(envelope, wrapping_key, _split(_split(recipients)[0])[1])
+
+
+@functools.lru_cache(maxsize=4096)
+def _remove_layer(message: bytes, agent: Agent) -> bytes:
+    envelope = _read_envelope(message)
+    recipient = _split(_split(_split(envelope[1])[0])[1])
+    secret = agent.post_quantum_key.decapsulate(_get_content(recipient[3]))
+    hash_algorithm = hashes.SHA256() if _get_content(recipient[4]).endswith(b"\x1c") else hashes.SHA384()
+    return _decrypt(envelope, HKDF(hash_algorithm, 32, None, _KEM_INFO).derive(secret), recipient[-1])
+
+
+@functools.lru_cache(maxsize=4096)
+def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]) -> str:
+    """Decrypt a sealed key with a quorum of share texts, and return the ID of the key in it."""
+    wrapping_key = b""
+    for line_index in (-2, -1):
+        points = [share.decode().splitlines()[line_index].split("-") for share in shares]
+        wrapping_key += Shamir.combine([(int(x), bytes.fromhex(y)) for x, y in points], ssss=True)
+
+    envelope = _read_envelope(message)
+    plaintext = _decrypt(envelope, wrapping_key, _split(_split(envelope[1])[group_index])[-1])
+    return pki.compute_key_id(serialization.load_der_private_key(plaintext, None).public_key())

@@ -1,0 +1,90 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Everything outside the collection: the hosts, the CA, the agents, the controllers and the inventory."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from simulation import pki
+from simulation.clock import Clock
+from simulation.hosts import Host
+from simulation.people import Office
+from simulation.player.runs import Site
+
+_CA_HOST = "ca1"
+
+
+class World:
+    """A small fleet in one directory.
+
+    Attributes:
+        hosts: The hosts in the inventory, except the CA's.
+        machines: Every host that exists, in the inventory or not.
+        variables: Further variables of the group ``all``.
+        controller: The name of the controller from which the operators work.
+        desk: The operators' working directory.
+    """
+
+    def __init__(self, directory: Path, clock: Clock) -> None:
+        """Create the CA and the agents. There is no host yet."""
+        self.directory = directory
+        self.clock = clock
+        self.vault_path = directory / "vault/vault.db"
+        self.mistyped_vault_path = directory / "vault/valut.db"
+        self.authority = pki.Authority(directory / "ca", clock)
+        self.is_ca_on_controller = True
+        self.office = Office(directory / "people", directory / "vault/letters", self.authority)
+        self.hosts: list[Host] = []
+        self.machines: list[Host] = []
+        self.variables: dict = {}
+        self.controller = "first"
+        self.desk = directory / "desk"
+        self.desk.mkdir()
+
+        officer_key = pki.generate_key()
+        self.officer_key = directory / "people/officer.key"
+        self.officer_certificate = directory / "people/officer.pem"
+        pki.write_key(self.officer_key, officer_key)
+        certificate = self.authority.self_sign("officer", officer_key, "digital_signature", days=30 * 365)
+        self.officer_certificate.write_bytes(certificate)
+
+    def add_host(self, *key_names: str) -> Host:
+        """Install a host, and put it into the inventory with these keys."""
+        name = f"host{len(self.machines) + 1}"
+        host = Host(name, self.directory / name)
+        for key_name in key_names:
+            host.add_item(key_name)
+        self.machines.append(host)
+        self.hosts.append(host)
+        return host
+
+    def find_host(self, name: str) -> Host | None:
+        """Return the host of this name in the inventory."""
+        return next((host for host in self.hosts if host.name == name), None)
+
+    def build_environment(self) -> dict[str, str]:
+        """Return the environment variables of the operators' shell."""
+        return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller), "PWD": str(self.desk)}
+
+    def build_site(self) -> Site:
+        """Return the current inventory, and which of its hosts answer."""
+        hosts = {host.name: host.build_variables() for host in self.hosts}
+        unreachable = {host.name for host in self.hosts if not host.is_reachable}
+        authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
+        if not self.is_ca_on_controller:
+            authority["host"] = _CA_HOST
+            hosts[_CA_HOST] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
+            if self.authority.is_down:
+                unreachable.add(_CA_HOST)
+
+        shared = {
+            "keyops_vault": {"path": str(self.vault_path)},
+            "keyops_issuer": {"authority": {**authority, "days": 90}},
+            "keyops_recovery_groups": self.office.build_groups(),
+            "keyops_audit_weak_keys": "off",
+            **self.variables,
+        }
+        return Site(self.desk / "inventory.json", shared, hosts, frozenset(unreachable))
