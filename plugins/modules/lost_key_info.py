@@ -155,6 +155,29 @@ open_requests:
   returned: success
   type: list
   elements: dict
+lost:
+  description: The items of RV(results) that are lost and named, and can therefore be requested.
+  returned: success
+  type: list
+  elements: dict
+  version_added: 1.1.0
+open_request_id:
+  description: The last of RV(open_requests) that covers all of RV(lost) and only keys of RV(results), or V(null).
+  returned: success
+  type: str
+  version_added: 1.1.0
+request_problem:
+  description: A message if no key is lost, or if one of O(places) has no lost key. Otherwise V(null).
+  returned: success
+  type: str
+  version_added: 1.1.0
+restore_problem:
+  description: >-
+    A message if another file is in the place of an archived key, or if keys are lost and no location is named.
+    Otherwise V(null).
+  returned: success
+  type: str
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

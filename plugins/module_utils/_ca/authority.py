@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     pem,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import UrlOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     additional_extensions,
     certificate_reading,
@@ -97,7 +98,7 @@ class CertificateAuthority:
         if not self.not_before <= times.now() < self.not_after:
             raise OptionError(
                 f"certificate: the CA certificate is expired or not yet valid (valid from {self.not_before} to "
-                f"{self.not_after}); renew it, or check the clock"
+                f"{self.not_after}); {offer('renew it, or check the clock', 'renew_ca')}"
             )
 
     def list_expiry_warnings(self, days: int, now: datetime.datetime) -> list[str]:
@@ -199,7 +200,9 @@ class CertificateAuthority:
             if constraints:
                 forbidden_names = name_constraints.list_forbidden(constraints, names)
                 if forbidden_names:
-                    raise IssuerRefused(f"the CA's name constraints do not permit {', '.join(forbidden_names[:3])}")
+                    names_text = ", ".join(forbidden_names[:3])
+                    remedy = offer("correct the names in the request, or use another issuer", "correct")
+                    raise IssuerRefused(f"the CA's name constraints do not permit {names_text}; {remedy}")
 
             ca_purposes = _get_extension(certificate, x509.ExtendedKeyUsage)
             forbidden_purposes = _list_forbidden_purposes(ca_purposes, content.purposes)

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -110,7 +111,7 @@ def build_new_file(item: Target, existing: safe_files.ExistingFile | None, ders:
         with path_in_errors(path):
             facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
             if existing is None or facts is None or facts.key_id != key_id_of_certificate(ders[0]):
-                raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
+                raise FileError(f"{path}: it no longer holds the key of the CSR; {offer('run again', 'repeat')}")
             content = key_bundles.replace_contents(existing.content, existing.content, ders, item["passphrase"])
         protection = safe_files.choose_replacement_protection(existing, None, None, None)
     else:

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
 @dataclass(frozen=True)
@@ -146,7 +147,7 @@ def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan
         raise KeyNotFound(
             f"{removed_sources[0].item['key']}: the key was exported to {planned.spec.dest} earlier and is no longer "
             f"on this host; the requested export differs ({', '.join(differences) or 'keys'}), so recover the key, or "
-            "leave the export as it was"
+            f"{offer('leave the export as it was', 'correct')}"
         )
 
     warnings: tuple[str, ...] = ()
@@ -341,7 +342,7 @@ def _require_nothing_lost(spec: ExportSpec, sources: Sequence[SourceKey], before
     for key in before["keys"]:
         if key["key_id"] not in desired_key_ids:
             key_id = str(key["key_id"])
+            remedy = offer("name it too, choose another file, or give force: true", "correct")
             raise KeyExists(
-                f"{spec.dest}: it holds the key {key_id[:16]}..., which is not among keys and would be lost; name it "
-                "too, choose another file, or give force: true"
+                f"{spec.dest}: it holds the key {key_id[:16]}..., which is not among keys and would be lost; {remedy}"
             )

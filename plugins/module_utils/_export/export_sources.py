@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
@@ -252,7 +253,11 @@ def _describe_missing_key(item: KeyItem, history: tuple[_exports.ExportVersion, 
             if key["key"] == item["key"]:
                 return SourceKey(item, None, key["key_id"])
     if not check_mode:
-        raise KeyNotFound(f"there is no key at {item['key']}, and it was not exported from there before")
+        correct = offer("correct the path", "correct")
+        provision = offer("generate the key with the playbook provision", "run", playbook="provision")
+        raise KeyNotFound(
+            f"there is no key at {item['key']}, and it was not exported from there before; {correct}, or {provision}"
+        )
     return SourceKey(item, None, None)
 
 

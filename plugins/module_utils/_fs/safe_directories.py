@@ -24,6 +24,7 @@ from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 _TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 _O_PATH = getattr(os, "O_PATH", os.O_RDONLY)
@@ -58,6 +59,8 @@ def explain_error(error: OSError, path: str) -> FileError:
     """Convert an OSError into a FileError that names the path and the remedy."""
     if error.errno in (errno.EACCES, errno.EPERM):
         return explain_denied(path)
+    if error.errno in (errno.ENOSPC, errno.EDQUOT):
+        offer("free some space and run again", "free_space")
     explanation = _REMEDIES.get(error.errno or 0, error.strerror)
     return FileError(f"{path}: {explanation}")
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, file_owners, safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 #: Private keys and our own formats are far smaller.
 DEFAULT_LIMIT = 1024 * 1024
@@ -289,7 +290,9 @@ def set_attributes(
             with _closing(os.open(name, _READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)) as file:
                 status = os.fstat(file)
                 if status.st_nlink != 1 or status.st_uid != existing.uid:
-                    raise FileError(f"{existing.path}: another process changed it meanwhile; run again")
+                    raise FileError(
+                        f"{existing.path}: another process changed it meanwhile; {offer('run again', 'repeat')}"
+                    )
                 # Narrow the mode first, so that the new owner or group never has the old, wider permissions.
                 os.fchmod(file, mode & existing.mode)
                 os.fchown(file, uid, gid)
@@ -367,7 +370,7 @@ def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFil
     """Raise FileError if a file has changed since it was read; None means that it did not exist."""
     current = _read_at(directory, name, path, DEFAULT_LIMIT)
     if _build_comparison_key(current) != _build_comparison_key(observed):
-        raise FileError(f"{path}: another process changed it meanwhile; run again")
+        raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
 
 
 def _build_comparison_key(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.token_options import TokenSpec
@@ -315,10 +316,7 @@ def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_
             "keeps this one as it is"
         )
     if differences and spec.regenerate == "fail":
-        raise KeyExists(
-            f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. Change the options or "
-            "the path; regenerate: never keeps it as it is, partial_idempotence and full_idempotence replace it"
-        )
+        raise _explain_mismatch(spec, existing, differences)
 
     warnings = []
     if differences:
@@ -327,6 +325,19 @@ def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_
     warning = f"{spec.key}: {'; '.join(warnings)}" if warnings else None
     action = "adjust" if storage.needs_adjustment(spec, existing) else "keep"
     return PlannedAction(spec, existing, action, warning)
+
+
+def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) -> KeyExists:
+    """Return the error for an existing key that differs from its options, and may not be replaced."""
+    message = (
+        f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
+        f"{offer('Change the options or the path', 'correct')}; regenerate: never keeps it as it is, "
+        "partial_idempotence and full_idempotence replace it"
+    )
+    if spec.algorithm and existing.facts.algorithm != spec.algorithm:
+        remedy = offer("To change the algorithm of a key in use, run the playbook rotate", "run", playbook="rotate")
+        message += f". {remedy}"
+    return KeyExists(message)
 
 
 def _requires_replacement(

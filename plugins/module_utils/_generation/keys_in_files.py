@@ -43,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
@@ -200,7 +201,9 @@ class FileStorage:
         """Keep the key that a concurrent run has created first; raise KeyExists unless it is as desired."""
         existing = self._read_existing_key(spec)
         if existing is None or list_differences(spec, existing) or self.list_protection_differences(spec, existing):
-            raise KeyExists(f"{spec.key}: another process has put another key there meanwhile; run again")
+            raise KeyExists(
+                f"{spec.key}: another process has put another key there meanwhile; {offer('run again', 'repeat')}"
+            )
         return PlannedAction(spec, existing, "keep"), existing
 
     def _find_remaining_key(self, decision: PlannedAction) -> ExistingKey | None:
@@ -347,7 +350,7 @@ def _read_back(new: _GeneratedKey) -> AppliedDecision:
     spec = new.decision.spec
     file = safe_files.read_existing(spec.path)
     if file is None or file.content != new.file.content:
-        raise KeyExists(f"{spec.key}: another process has changed the new key already; run again")
+        raise KeyExists(f"{spec.key}: another process has changed the new key already; {offer('run again', 'repeat')}")
     return new.decision, ExistingKey(file, new.key.facts, spec.passphrase is not None, spec.usage, None)
 
 

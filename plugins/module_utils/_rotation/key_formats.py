@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -121,7 +122,7 @@ def _read(path: str) -> safe_files.ExistingFile:
     """Read a key file of the rotation, or raise FileError if it is gone."""
     file = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if file is None:
-        raise FileError(f"{path}: another process has removed this key; run again")
+        raise FileError(f"{path}: another process has removed this key; {offer('run again', 'repeat')}")
     return file
 
 

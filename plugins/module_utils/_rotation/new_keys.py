@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
 def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
@@ -70,9 +71,8 @@ def publish(final_paths: Mapping[str, str]) -> None:
 
     for staged_path, final_path in final_paths.items():
         if os.path.lexists(final_path):
-            raise KeyExists(
-                f"{final_path}: another process has put a key there meanwhile. Remove the unused key {staged_path}"
-            )
+            remedy = offer("Remove the unused key", "remove_file", path=staged_path)
+            raise KeyExists(f"{final_path}: another process has put a key there meanwhile. {remedy} {staged_path}")
         rotation_files.move(staged_path, final_path)
         with contextlib.suppress(OSError):  # another key is still staged there
             os.rmdir(os.path.dirname(staged_path))

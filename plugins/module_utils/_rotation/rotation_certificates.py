@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     KeyItem,
     NextCertificate,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -69,7 +70,7 @@ def find_problem(item: KeyItem) -> str | None:
     if verdict is None:
         return None
     if verdict.get("digest") != certificate_file.digest:
-        return f"{path}: the file changed after it was validated; run again"
+        return f"{path}: the file changed after it was validated; {offer('run again', 'repeat')}"
     return verdict.get("problem")
 
 
@@ -255,7 +256,9 @@ def bundle_successor(item: KeyItem, old_key_id: str) -> None:
     new_chain = certificate_files.read(get_successor_path(item))
     new_key = safe_files.read_existing(next_key_path)
     if old_bundle is None or new_chain is None or new_key is None:
-        raise FileError(f"{item['key']}: another process has removed a file of its rotation; run again")
+        raise FileError(
+            f"{item['key']}: another process has removed a file of its rotation; {offer('run again', 'repeat')}"
+        )
 
     with path_in_errors(item["key"]):
         certificates = [certificate.der for certificate in new_chain.certificates]

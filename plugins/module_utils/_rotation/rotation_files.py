@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 _FORMAT = "keyops-rotation/1"
 _FIELDS = {"key": str, "key_id": str, "old_key_id": str}
@@ -258,9 +259,10 @@ def check_reserved_name(path: str, new_path: str) -> None:
         return
     are_regular = stat.S_ISREG(os.lstat(path).st_mode) and stat.S_ISREG(os.lstat(new_path).st_mode)
     if not are_regular or safe_files.read_file(path) != safe_files.read_file(new_path):
+        remedy = offer("move it away, and keep it", "move_file", path=new_path)
         raise FileError(
-            f"{new_path}: another file has this name, which is reserved for {path}; move it away, and keep it: it may "
-            "be the only copy of a key"
+            f"{new_path}: another file has this name, which is reserved for {path}; {remedy}: it may be the only copy "
+            "of a key"
         )
 
 

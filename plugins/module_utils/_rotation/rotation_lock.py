@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
 
 #: In seconds. The holder may be generating many large RSA keys.
@@ -39,7 +40,8 @@ def hold(state_dir: str, check_mode: bool) -> Iterator[None]:
 
 
 def _build_timeout_error(_subject: str, holder: str) -> FileError:
-    return FileError(f"another run is changing this host's keys: {holder}. Run again when it has finished")
+    remedy = offer("Run again when it has finished", "repeat")
+    return FileError(f"another run is changing this host's keys: {holder}. {remedy}")
 
 
 def compute_fingerprint(item: rotation_files.RotationPaths, state_dir: str) -> str:

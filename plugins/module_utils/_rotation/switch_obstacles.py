@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption
 
@@ -54,7 +55,7 @@ def _check_key_file(item: KeyItem, key_id: str) -> None:
     path = reference.parse_path(item["key"]).path
     file = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if file is None:
-        raise FileError(f"{path}: another process has removed the key; run again")
+        raise FileError(f"{path}: another process has removed the key; {offer('run again', 'repeat')}")
 
     may_hold_certificate = not key_bundles.is_requested(item) and b"CERTIFICATE-" in pem.normalize_text(file.content)
     if may_hold_certificate and certificate_files.read_key_certificates(path, key_id, None):

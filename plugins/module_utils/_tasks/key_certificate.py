@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
@@ -332,7 +333,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     existing = safe_files.read_existing(path)
     digest = hashlib.sha256(existing.content).hexdigest() if existing else ""
     if digest != new["digest"]:
-        raise FileError(f"{path}: another process changed it meanwhile; run again")
+        raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
 
     old = _read_certificate(item)
     new_ders = [certificate.der for certificate in certificate_reading.parse(new["content"].encode(), path)]

@@ -58,6 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem,
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
 _CHANGING_ACTIONS = ("created", "replaced", "adjusted")
@@ -204,7 +205,7 @@ def _load_key(source: SourceKey) -> PrivateKey:
     path = reference.parse_path(source.item["key"]).path
     key, _library_key = load_validated(path, source.item["passphrase"])
     if key.facts.key_id != source.key_id:
-        raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile; run again")
+        raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile; {offer('run again', 'repeat')}")
     return key
 
 
@@ -257,7 +258,7 @@ def _write(spec: ExportSpec, path: str, content: bytes, existing: ExistingFile |
 
     was_created = safe_files.write_new([file])[0]
     if not was_created:
-        raise KeyExists(f"{path}: another process created a file there meanwhile; run again")
+        raise KeyExists(f"{path}: another process created a file there meanwhile; {offer('run again', 'repeat')}")
 
 
 # --- Reporting ---------------------------------------------------------------------------------------------------

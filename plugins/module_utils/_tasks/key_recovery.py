@@ -61,6 +61,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import TokenTargets
@@ -277,8 +278,9 @@ def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_dir
         recovered_certificates.check_target(path, item, new_directory)
         return _KeyTarget(key_id, path, item)
     if existing.key_id != key_id:
+        remedy = offer("give another path", "correct")
         raise KeyExists(
-            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; give another path. "
+            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; {remedy}. "
             "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
         )
     return _KeyTarget(key_id, path, item, present=True)
@@ -343,7 +345,7 @@ def _write_key_files(
     were_created = safe_files.write_new(files)
     for target, was_created in zip(targets, were_created):
         if not was_created:  # another process has written the file since step 1; it is left untouched
-            raise KeyExists(f"{target.path} was written by another process meanwhile: run again")
+            raise KeyExists(f"{target.path} was written by another process meanwhile: {offer('run again', 'repeat')}")
 
 
 def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Receipt:

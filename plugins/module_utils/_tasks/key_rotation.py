@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
     replaced_keys,
@@ -294,9 +295,8 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
             f"{key.path}: a successor exists, but there is no key to replace; generate one with private_key"
         )
     if key.current.key_id == key.successor.key_id:
-        raise KeyExists(
-            f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
-        )
+        remedy = offer("remove this copy and run again", "remove_file", path=key.next_path)
+        raise KeyExists(f"{key.next_path}: is a copy of the current key {key.path}, not a successor; {remedy}")
 
     switch_obstacles.check(key.item, key.current.key_id)
     load_validated(key.next_path, key.item["passphrase"])
@@ -363,7 +363,9 @@ def _choose_attributes(key: _ObservedKey) -> tuple[safe_files.ExistingFile, int,
     old = safe_files.read_existing(key.path, MAX_KEY_FILE_SIZE)
     new = safe_files.read_existing(key.next_path, MAX_KEY_FILE_SIZE)
     if old is None or new is None:
-        raise FileError(f"{key.path}: another process has removed the key or its successor; run again")
+        raise FileError(
+            f"{key.path}: another process has removed the key or its successor; {offer('run again', 'repeat')}"
+        )
     mode = read_mode(key.item["mode"]) if key.item["mode"] else None
     protection = choose_next_protection(old, mode, key.item["owner"], key.item["group"])
     return new, protection["mode"], protection["owner"], protection["group"]

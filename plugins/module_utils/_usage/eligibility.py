@@ -70,6 +70,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageConflictRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 
@@ -126,14 +127,15 @@ def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
         SigningRegisterRefused, FrozenRefused
     """
     if registered:
+        remedy = offer("generate a new key with the usage key_transport or key_agreement", "replace_key", key_id=key_id)
         raise SigningRegisterRefused(
             f"{_shorten_key_id(key_id)}: this key is in the vault's signing register. A signing key is never "
-            "archived; for encryption, generate a new key with the usage key_transport or key_agreement."
+            f"archived; for encryption, {remedy}."
         )
     if frozen is not None:
         raise FrozenRefused(
             f"{_shorten_key_id(key_id)}: this key is frozen ({frozen}). Review the evidence in the event log, revoke "
-            "the key's certificates, and generate a new key."
+            f"the key's certificates, and {offer('generate a new key', 'replace_key', key_id=key_id)}."
         )
 
 
@@ -211,9 +213,9 @@ def _determine_usage(evidence: Evidence) -> str:
 def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
     """Refuse to archive the key ``name`` if ``usage`` is for signing. ``source`` says where that is stated."""
     if usage in usages.SIGNING:
+        remedy = offer("If it is lost, generate a new key and have it certified", "run", playbook="provision")
         raise SigningUsageRefused(
-            f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
-            "generate a new key and have it certified."
+            f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. {remedy}."
         )
 
 
@@ -234,9 +236,10 @@ def _check_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
     for certificate in certificates:
         signing = [bit for bit in certificate.key_usage or () if bit not in usages.NONSIGNING_BITS]
         if signing:
+            remedy = offer("Generate a second key", "replace_key", key_id=certificate.key_id)
             raise SigningCertificateRefused(
                 f"{_describe_certificate(certificate)} allows {_format_first_items(signing)}, so the key may have "
-                "signed, and a signing key is never archived. Generate a second key with the usage key_transport, "
+                f"signed, and a signing key is never archived. {remedy} with the usage key_transport, "
                 "and ask the CA for an encryption-only certificate for it. Keep this key until all data encrypted to "
                 "it has been decrypted (docs/reference/usage.md, Keys that sign and encrypt)."
             )

@@ -14,6 +14,7 @@ from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
@@ -31,6 +32,6 @@ def require_match(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any
     mistyped = list_unknown(names, [*groups["all"], *groups, "localhost", "127.0.0.1"])
     if mistyped or not list_matches(pattern, groups, loader):
         raise InventoryMistake(
-            f"No host of the inventory matches {', '.join(mistyped) or pattern}, so nothing was done. Correct "
-            "keyops_hosts or the inventory."
+            f"No host of the inventory matches {', '.join(mistyped) or pattern}, so nothing was done. "
+            f"{offer('Correct keyops_hosts or the inventory', 'correct')}."
         )

@@ -78,6 +78,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
     open_vault,
 )
 
+#: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
+_FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
+
 
 class Guard(Protocol):
     """The interface of ``_archive.vault_guard.VaultGuard``."""
@@ -176,8 +179,16 @@ class LifecycleAction(ModuleRunner):
             # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
             if not self._variables.get(batch_sizes.IN_BATCHES) or self._task.ignore_unreachable:
                 raise
-            failure = {"failed": True, "msg": f"the host is unreachable: {error}", "error_class": "HostError"}
+            failure = {"failed": True, "msg": self._explain_unreachable(error), "error_class": "HostError"}
             return self._finish(self._add_failure_context(failure))
+
+    def _get_target_host(self) -> str:
+        """Return the name of the host on which the task's module runs."""
+        return str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
+
+    def _explain_unreachable(self, error: AnsibleConnectionFailure) -> str:
+        """Return the message for a host that does not answer."""
+        return f"{_remedies.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""
@@ -224,7 +235,7 @@ class LifecycleAction(ModuleRunner):
         params = self._validate_options()
         vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
-        host = str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
+        host = self._get_target_host()
         inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
@@ -306,9 +317,9 @@ class LifecycleAction(ModuleRunner):
         try:
             result = self.run_module(str(self._task.action), arguments, self._variables)
         except AnsibleConnectionFailure as error:
-            if not self.fails_if_unreachable:
+            if not (self.fails_if_unreachable or self._variables.get(_FAILS_IF_UNREACHABLE)):
                 raise
-            result = {"msg": f"the host is unreachable: {error}", "error_class": "HostError"}
+            result = {"msg": self._explain_unreachable(error), "error_class": "HostError"}
         host_remedies.offer_again(result.pop("remedies", None))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)

@@ -17,6 +17,7 @@ from typing import Any
 from ansible.inventory.manager import split_host_pattern
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_patterns
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
@@ -126,7 +127,7 @@ def _require_host(run: Run) -> None:
         raise InventoryMistake(f"keyops_host cannot select a host if it is set in the inventory. {_NAME_HOST}")
     name = _CONTROLLER if host is None else str(host)
     if unknown := list_unknown([name], run.groups["all"]):
-        raise InventoryMistake(f"The inventory has no host {unknown[0]}. {_NAME_HOST}")
+        raise InventoryMistake(f"The inventory has no host {unknown[0]}. {offer(_NAME_HOST, 'correct')}")
     if name not in run.included:
         raise _build_error(run, f"{name} (keyops_host)", _suggest_limit(run, name))
 
@@ -194,4 +195,6 @@ def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMi
     remedy = "Run the playbook without --limit"
     if suggestion:
         remedy += f", or with --limit {shlex.quote(suggestion)}"
-    return InventoryMistake(f"Nothing was done, because the limit {run.limit} excludes {excluded}. {remedy}")
+    return InventoryMistake(
+        f"Nothing was done, because the limit {run.limit} excludes {excluded}. {offer(remedy, 'correct')}"
+    )

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
@@ -287,7 +288,7 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
     They do if its archive was destroyed, it is registered as a signing key, or its recovery is blocked (frozen).
     """
     if key_id in vault_facts.destroyed:
-        return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
+        return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.explain(key_id)}
     try:
         check_against_vault(key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id))
     except ArchiveRefusal as error:
@@ -309,10 +310,11 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
     refusal_class = decision.row.get("without_mark", refusal["class"])
     if refusal_class in SIGNING_REFUSALS:
         # Evidence may be forged, so it raises an alarm but freezes nothing.
+        investigate = offer("Find out where the evidence comes from", "investigate", key_id=decision.key_id)
+        generate = offer("generate a new key", "replace_key", key_id=decision.key_id)
         advice = (
-            " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it "
-            "is genuine, revoke the key's certificates and generate a new key: its signatures can no longer be "
-            "trusted."
+            f" ALARM: the vault already holds an archive of this key. {investigate}; if it is genuine, revoke the "
+            f"key's certificates and {generate}: its signatures can no longer be trusted."
         )
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
 

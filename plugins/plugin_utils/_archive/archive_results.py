@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
 
 #: The maximum number of keys that a warning names.
 _MAX_NAMED_KEYS = 5
+_HOW_TO_REPLACE = "To replace a key of keyops_keys, run the playbook rotate with its key ID in keyops_rotate_key_ids"
 
 
 def describe_skipped(refused: list[ArchiveDecision]) -> str:
@@ -46,6 +47,8 @@ def build_refused_result(decisions: list[ArchiveDecision], refused: list[Archive
     classes = sorted({get_refusal_class(decision) for decision in refused})
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
+    if any(decision.is_alarm or get_refusal_class(decision) == "DestroyedRefused" for decision in refused):
+        reasons = f"{reasons.rstrip('.')}. {_HOW_TO_REPLACE}"
 
     rows = []
     for decision in decisions:

@@ -20,15 +20,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MARKER_FORMAT = "keyops-destroyed/1"
 _MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}
-#: The reason for refusing a key whose archive was destroyed.
-EXPLANATION = (
-    "its agents have decided to destroy its archive, so it cannot be recovered or archived again. Generate a new key"
-)
+
+
+def explain(key_id: str) -> str:
+    """Return the reason for refusing a key whose archive was destroyed."""
+    remedy = offer("Generate a new key", "replace_key", key_id=key_id)
+    return f"its agents have decided to destroy its archive, so it cannot be recovered or archived again. {remedy}"
 
 
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
@@ -85,4 +88,4 @@ def require_none(destroyed: Iterable[str]) -> None:
     """Raise DestroyedRefused unless ``destroyed``, the IDs of keys whose archived copy was destroyed, is empty."""
     key_ids = sorted(destroyed)
     if key_ids:
-        raise DestroyedRefused(f"key {key_ids[0]}: {EXPLANATION} ({len(key_ids)} such keys)")
+        raise DestroyedRefused(f"key {key_ids[0]}: {explain(key_ids[0])} ({len(key_ids)} such keys)")

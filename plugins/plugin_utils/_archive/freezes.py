@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -279,8 +280,17 @@ def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
         freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
     log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
     alarms.add(vault, dict.fromkeys(key_ids, reason))
+    remedy = "generate a new key"
+    for key_id in key_ids:
+        offer(remedy, "replace_key", key_id=key_id)
     raise SigningRegisterRefused(
         f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. It is "
-        "frozen if the key itself signed that registration. Revoke its certificates and generate a new key: its "
+        f"frozen if the key itself signed that registration. Revoke its certificates and {remedy}: its "
         "signatures can no longer be trusted"
     )
+
+
+def offer_unfreezing(key_id: str) -> str:
+    """Return the remedy for a frozen key, which completes "Have ..."."""
+    text = f"its agents unfreeze it (playbook agents with keyops_unfreeze={key_id} and keyops_reason)"
+    return offer(text, "run", playbook="agents", keyops_unfreeze=key_id, keyops_reason="REASON")

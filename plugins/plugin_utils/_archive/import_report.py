@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNING_REFUSALS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
@@ -216,7 +217,7 @@ class Report:
         causes = []
         for state, text in _FAILURES.items():
             if self._counts[state]:
-                causes.append(f"{self._counts[state]} {text}")
+                causes.append(f"{self._counts[state]} {offer(text, 'investigate' if state == 'alarm' else 'correct')}")
         return "; ".join(causes)
 
 

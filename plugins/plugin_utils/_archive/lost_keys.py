@@ -22,6 +22,7 @@ from typing import TypedDict, final
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -37,6 +38,7 @@ FORBIDDEN_WARNING = (
     "playbook keyops.lifecycle.vault again, which gives it the right"
 )
 
+_REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 #: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
 _UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
 
@@ -226,35 +228,42 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
         headline = "A key is lost, and no replacement was generated in its place"
     else:
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
-    command = build_request_command(inventory, host, lost)
-    remedy = _format_remedy(vault is not None, host, command, revisions)
+    for key, key_id in lost.items():
+        offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
+    remedy = _format_remedy(vault is not None, host, inventory, list(lost), revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
-        f"(If the old data is not needed, 'lost: replace' in keyops_keys generates a new key.) {remedy}"
+        f"(If the old data is not needed, {_REPLACEMENT}.) {remedy}"
     )
 
 
-def _format_remedy(has_vault: bool, host: str, command: str, revisions_by_key: ValidRevisions) -> str:
-    """Return advice on recovering archived keys that are missing from ``host``, including the shell ``command``.
+def _format_remedy(
+    has_vault: bool, host: str, inventory: Sequence[str], keys: list[str], revisions_by_key: ValidRevisions
+) -> str:
+    """Return advice on recovering archived keys that are missing from ``host``, including the shell command.
 
     The advice depends on whether the vault has records of them (``revisions_by_key``), and from which host.
     """
+    command = build_request_command(inventory, host, keys)
+    variables = {"keyops_host": host, "keyops_reason": "lost"}
+    if not any("," in key for key in keys):  # without locations, all lost keys are requested
+        variables["keyops_request_places"] = ",".join(keys)
+
     if not all(revisions_by_key.values()):
+        correct = offer("Set keyops_vault to the vault that archived it", "correct")
         cause = "this vault has no record of the key" if has_vault else "no vault is configured"
-        return (
-            f"The host has an archive receipt, but {cause}. Set keyops_vault to the vault that archived it, then "
-            f"request it with: {command}"
-        )
+        return f"The host has an archive receipt, but {cause}. {correct}, then request it with: {command}"
 
     for revisions in revisions_by_key.values():
         if all(revision.host != host for revision in revisions):
             former_host = revisions[-1].host
             variable = shlex.quote(f"keyops_former_host={former_host}")
+            request = offer("request it with", "recover", **variables, keyops_former_host=former_host)
             return (
-                f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, request it "
-                f"with: {command} -e {variable}"
+                f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, "
+                f"{request}: {command} -e {variable}"
             )
-    return f"To recover it, request it with: {command}"
+    return f"To recover it, {offer('request it with', 'recover', **variables)}: {command}"
 
 
 def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:

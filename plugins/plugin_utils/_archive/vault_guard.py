@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_m
     MatchRequest,
     WrappedStep,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -128,11 +129,13 @@ class VaultGuard:
         ``finding`` is a clause that says what is wrong with this vault.
         """
         command = format_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
+        correct = offer("If keyops_vault is wrong, correct it", "correct")
+        accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
+        archive = offer("then run the playbook archive", "run", playbook="archive")
         return WrongVault(
             f"vault: {escape_controls(self._host)} has receipts for archived keys, but {finding}. Nothing was "
-            "changed. If keyops_vault is wrong, correct it. If it is right, because the other vault is lost or was "
-            "created by mistake, or because this is an older backup, accept this vault and then run the playbook "
-            f"archive: {command}"
+            f"changed. {correct}. If it is right, because the other vault is lost or was created by mistake, or "
+            f"because this is an older backup, {accept} and {archive}: {command}"
         )
 
     def _explain_rollback(self, vault: Vault) -> WrongVault:

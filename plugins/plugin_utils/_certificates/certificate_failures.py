@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 
 
@@ -63,9 +64,10 @@ def describe_refusal(plan: CertificatePlan) -> str:
 def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     """Return one failure for all certificates that a CA issued but that failed validation."""
     reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
+    remedy = offer("correct the request or the issuer's configuration", "correct")
     message = (
         f"the issued certificate was rejected, and the existing files are unchanged: {reasons}. Have it revoked, and "
-        "correct the request or the issuer's configuration"
+        f"{remedy}"
     )
     return {"class": type(refused_plans[0].refusal).__name__, "message": message}
 

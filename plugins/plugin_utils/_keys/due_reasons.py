@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
     Criteria,
@@ -117,7 +118,8 @@ def _explain_ca_expiry(options: KeyOptions, end: datetime.datetime) -> str:
     """Return why the issuer cannot certify the key beyond ``end``, or an empty string if it can or may."""
     if options.issuer_not_after is None or options.issuer_not_after > end:
         return ""
+    remedy = offer("Renew the CA's certificate", "renew_ca")
     return (
         f"A new one would last no longer, because the issuer's own chain expires at "
-        f"{times.format_time(options.issuer_not_after)}. Renew the CA's certificate, or configure another issuer"
+        f"{times.format_time(options.issuer_not_after)}. {remedy}, or configure another issuer"
     )

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RotationRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.due_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
@@ -137,17 +138,16 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     if host.is_delivered:
         return KeyPlan("missing")
     if host.successor is None and host.has_public_files:
-        message = (
-            f"{options.key} is missing, but its certificate or CSR exists. Restore the key, generate a new one with "
-            "the playbook provision, or remove the item from keyops_keys"
-        )
+        restore = offer("Restore the key", "restore_file", path=options.key)
+        generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
+        remove = offer("remove the item from keyops_keys", "remove_item", key=options.key)
+        message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
         return KeyPlan("missing", problem=KeyNotFound(message))
     if host.successor is None:
         return KeyPlan("missing")
-    problem = KeyExists(
-        f"{options.key}: a successor exists, but there is no key to replace; restore the key, or generate one with "
-        "the playbook provision"
-    )
+    restore = offer("restore the key", "restore_file", path=options.key)
+    generate = offer("generate one with the playbook provision", "run", playbook="provision")
+    problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
     return KeyPlan(_get_successor_state(host.successor), problem=problem)
 
 
@@ -172,9 +172,9 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
     """Plan a key that stays, and needs only a certificate."""
     if options.can_certify:
         return replace(plan, state="renew", step=NextStep.CERTIFY)
+    remedy = offer("replace its certificate yourself", "certify", key=options.key)
     problem = OptionError(
-        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or replace its "
-        "certificate yourself"
+        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or {remedy}"
     )
     return replace(plan, state="renew", problem=problem)
 
@@ -226,12 +226,13 @@ def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
 
 def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
     """Return the refusal to give this host a decryption key of its own."""
+    remedy = offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
     if vault.former_hosts:
         return RotationRefused(
             f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key. To share again, "
-            f"recover that key to this host ({_SHARING_PAGE}). To give this host its own key, set split_shared: true"
+            f"recover that key to this host ({_SHARING_PAGE}). To give this host its own key, {remedy}"
         )
     return RotationRefused(
         f"{options.key} is also in use on {', '.join(vault.using_hosts)}, and rotating it would give each host its own "
-        f"key. To allow that, set split_shared: true; otherwise see {_SHARING_PAGE}"
+        f"key. To allow that, {remedy}; otherwise see {_SHARING_PAGE}"
     )

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
@@ -79,7 +80,8 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
     source = state.params["certify_tasks"] if state.needs_own_tasks(key.key) else "Its issuer"
     message = f"{source} left no usable certificate: {problem}. The old key stays in use"
-    state.progress.fail(key.key, IssuerRefused(f"{message}. Get a valid certificate from the CA and run again"))
+    remedy = offer("Get a valid certificate from the CA and run again", "repeat")
+    state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
 
 
 def _check_before_spending(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:

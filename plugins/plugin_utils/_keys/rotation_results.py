@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
@@ -48,7 +49,14 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
-        state.progress.fail(key.key, CertificateRefused(f"{message}. Get a valid certificate and run again"))
+        files = _describe_uncertified(key)
+        remedy = offer(
+            "Get a valid certificate and run again",
+            "certify",
+            request=files["request"],
+            certificate=files["certificate"],
+        )
+        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
@@ -76,7 +84,8 @@ def _request_notification(state: RotationState) -> None:
     for planned in state.select(NextStep.FINISH):
         key = planned.key
         if progress.of(key).is_served:
-            message = f"{key}: its services were not notified of the new key; see the warnings above, and run again"
+            remedy = offer("see the warnings above, and run again", "repeat")
+            message = f"{key}: its services were not notified of the new key; {remedy}"
             progress.fail(key, ServiceError(message))
         elif state.needs_notification(key):
             requests.announced.append(key)

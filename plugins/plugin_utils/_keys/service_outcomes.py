@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Previous, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_states import Observation, State
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
@@ -134,7 +135,8 @@ def evaluate(
 
     messages = []
     for name in unknown:
-        messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); correct its name")
+        remedy = offer("correct its name", "correct")
+        messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); {remedy}")
     for name in failed:
         messages.append(f"the reload or restart of {name} failed ({failures[name]})")
     for name in down:

@@ -21,6 +21,7 @@ from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError, VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -88,10 +89,12 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     lost = find_missing_heads(vault, expected)
     if not lost:
         return None
+    merge = offer("Run the playbook merge with a newer copy", "run", playbook="merge", keyops_vault_copy="FILE")
+    accept = offer("with -e keyops_accept_rollback=REASON", "run", playbook="merge", keyops_accept_rollback="REASON")
     return (
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
-        "before, so later holds, destructions and keys may be missing. Run the playbook merge with a newer copy if "
-        "there is one, and then with -e keyops_accept_rollback=REASON (docs/reference/vault.md)"
+        f"before, so later holds, destructions and keys may be missing. {merge} if there is one, and then {accept} "
+        "(docs/reference/vault.md)"
     )
 
 
@@ -107,11 +110,14 @@ def list_warnings(vault: Vault) -> list[str]:
     return [message] if message else []
 
 
-def require_current(vault: Vault, expected: Iterable[Head] = ()) -> None:
-    """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had."""
+def require_current(vault: Vault, expected: Iterable[Head] = (), refused: str = "destroyed") -> None:
+    """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had.
+
+    The message begins with "nothing was" and the verb ``refused``.
+    """
     message = explain_rollback(vault, expected)
     if message:
-        raise VaultRolledBack(f"nothing was destroyed, because {message}")
+        raise VaultRolledBack(f"nothing was {refused}, because {message}")
 
 
 def forget(vault: Vault, heads: Iterable[Head]) -> None:

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -81,7 +82,8 @@ def require_not_banned(vault: Vault | None, keys: Mapping[str, str | None]) -> N
         if key_id and key_id in banned:
             descriptions.append(f"{escape_controls(location)} (key {key_id[:16]}...)")
     if descriptions:
+        remedy = offer("run the playbook keyops.lifecycle.rotate", "run", playbook="rotate")
         raise BannedRefused(
             f"{', '.join(descriptions)}: reported as compromised, and permanently banned. Replace it: for keys in "
-            "keyops_keys, run the playbook keyops.lifecycle.rotate"
+            f"keyops_keys, {remedy}"
         )

@@ -30,8 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    confirmed_archives,
+    destroyed_archives,
+    freezes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
@@ -41,10 +46,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-_WAIVER_ADVICE = "set destroy_unarchived: true in its item to lose it permanently"
-_ARCHIVE_ADVICE = (
-    "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
-)
 _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
 #: The maximum number of keys that one error describes.
 _MAX_REFUSALS_SHOWN = 10
@@ -166,13 +167,10 @@ def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_dest
     """
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
-        return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER_ADVICE}")
+        return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_offer_waiver(removal)}")
     freeze = archives.frozen.get(removal.key_id)
     if freeze and not freeze.lifted_for:
-        remedy = (
-            f"Have its agents unfreeze it (playbook agents with keyops_unfreeze={removal.key_id} and keyops_reason), "
-            f"or {_WAIVER_ADVICE}"
-        )
+        remedy = f"Have {freezes.offer_unfreezing(removal.key_id)}, or {_offer_waiver(removal)}"
         return _build_refusal(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
     if not archives.is_confirmed(removal.key_id, removal.sealed_key):
         return _build_unarchived_refusal(removal, has_vault=True)
@@ -194,26 +192,39 @@ def _find_quorum_refusal(removal: Removal, archives: ConfirmedArchives, rosters:
     if assessment.assess(key, roster).is_recoverable:
         states = ", ".join(f"{agent.name} as {_ABSENCES[agent.absence or '']}" for agent in absent)
         cause = f"today's agents cannot recover it, because the vault records {states}"
-        remedy = "If they are agents again, run the playbook agents, which asks for their proofs. Otherwise replace"
+        prove = offer("run the playbook agents, which asks for their proofs", "run", playbook="agents")
+        remedy = f"If they are agents again, {prove}. Otherwise replace"
     else:
         cause = f"today's agents cannot recover it: {explanations.explain_obstacle(assessed, available).text}"
         remedy = "Replace"
-    remedy += f" lost agents in the inventory, if it still lists any, and {_ARCHIVE_ADVICE}; or {_WAIVER_ADVICE}"
+    remedy += f" {offer('lost agents in the inventory, if it still lists any', 'replace_agent')}"
+    remedy += f", and {_offer_archiving(removal)}; or {_offer_waiver(removal)}"
     return _build_refusal(NotArchivedRefused, removal, cause, remedy)
 
 
 def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:
     """Return the error that refuses to remove a key for which no archive can be confirmed."""
     if removal.is_signing_key and removal.sealed_key is None:
-        remedy = f"Keep it until its data is decrypted, then {_WAIVER_ADVICE}"
+        remedy = f"Keep it until its data is decrypted, then {_offer_waiver(removal)}"
         return _build_refusal(NotArchivedRefused, removal, "a signing key is never archived", remedy)
     if not has_vault:
-        remedy = f"Set vault: (keyops_vault) and archive it, or {_WAIVER_ADVICE}"
+        remedy = f"Set vault: (keyops_vault) and archive it, or {_offer_waiver(removal)}"
         return _build_refusal(NotArchivedRefused, removal, "without a vault, its archive cannot be confirmed", remedy)
     why = "the vault has no recoverable archive of it" if removal.sealed_key else "this host has no receipt for it"
-    return _build_refusal(
-        NotArchivedRefused, removal, f"it is not archived ({why})", f"First {_ARCHIVE_ADVICE}, or {_WAIVER_ADVICE}"
-    )
+    remedy = f"First {_offer_archiving(removal)}, or {_offer_waiver(removal)}"
+    return _build_refusal(NotArchivedRefused, removal, f"it is not archived ({why})", remedy)
+
+
+def _offer_waiver(removal: Removal) -> str:
+    """Return the remedy that accepts the loss of a key."""
+    text = "set destroy_unarchived: true in its item to lose it permanently"
+    return offer(text, "set_option", key=removal.key, option="destroy_unarchived", value="true")
+
+
+def _offer_archiving(removal: Removal) -> str:
+    """Return the remedy that archives a key before it is removed."""
+    text = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
+    return offer(text, "archive_key", key=removal.key)
 
 
 def _build_refusal(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:

@@ -21,6 +21,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -37,7 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_sta
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _Task = ControllerTask[protocol.Options]
-_RETRY = "Fix the cause, and run this again; nothing is generated or ordered twice"
 
 
 def run(task: _Task) -> TaskResult:
@@ -146,24 +146,32 @@ def _record_outcome(
     if not failures:
         notification["recovered" if was_restored else "confirmed"].append(key)
         if was_restored:
-            add_error(notification, key, f"The services work with them. {_RETRY}")
+            add_error(notification, key, f"The services work with them. {_offer_retry(key)}")
         return None
     if was_restored:
         notification["down"] |= bool(outcome["problem"])
-        add_error(notification, key, f"THE SERVICES STILL FAIL: {'; '.join(failures)}. {_RETRY}")
+        add_error(notification, key, f"THE SERVICES STILL FAIL: {'; '.join(failures)}. {_offer_retry(key)}")
         return None
 
     add_error(notification, key, "; ".join(failures))
     if not (verdict.blames_key or outcome["problem"]):
-        add_error(notification, key, f"The present key and certificate stay in place. {_RETRY}")
+        add_error(notification, key, f"The present key and certificate stay in place. {_offer_retry(key)}")
         return None
     previous = outcome["previous"]
     obstacle = service_outcomes.find_restore_obstacle(previous, task.vault) if previous else outcome["obstacle"]
     if obstacle:
         notification["down"] |= bool(outcome["problem"])
-        add_error(notification, key, f"The present key and certificate stay in place, because {obstacle}. {_RETRY}")
+        add_error(
+            notification, key, f"The present key and certificate stay in place, because {obstacle}. {_offer_retry(key)}"
+        )
         return None
     return previous
+
+
+def _offer_retry(key: str) -> str:
+    """Return the remedy for a key whose services have failed."""
+    remedy = offer("Fix the cause, and run this again", "repair_service", key=key)
+    return f"{remedy}; nothing is generated or ordered twice"
 
 
 def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, protocol.Previous]) -> list[str]:
@@ -173,7 +181,9 @@ def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, p
     for row in reply.results:
         if row["error"]:
             notification["down"] = True
-            add_error(notification, row["key"], f"RESTORING FAILED: {row['error']['message']}. {_RETRY}")
+            add_error(
+                notification, row["key"], f"RESTORING FAILED: {row['error']['message']}. {_offer_retry(row['key'])}"
+            )
             continue
         notification["pending"].append(row)
         notification["restored"].append(row["key"])

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
@@ -30,6 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
+
+_MAX_NAMED_KEYS = 10
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -69,7 +72,68 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     unknown_host = None
     if not has_requested_locations and not expected:
         unknown_host = _describe_unknown_host(task)
-    return {**reply.raw, "results": rows, "open_requests": reply.relay["requests"], "unknown_host": unknown_host}
+
+    # Only locations that the task names count: a key is never written to a location that only the vault reports.
+    lost = [row for row in rows if row["state"] == "lost" and row["named"]]
+    request_id = _find_open_request(reply.relay["requests"], rows, lost)
+    return {
+        **reply.raw,
+        "results": rows,
+        "lost": lost,
+        "open_requests": reply.relay["requests"],
+        "open_request_id": request_id,
+        "unknown_host": unknown_host,
+        "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
+        "restore_problem": _explain_restore_problem(task.host, rows, request_id),
+    }
+
+
+def _find_open_request(
+    requests: list[protocol.PendingRequest], rows: list[protocol.Row], lost: list[protocol.Row]
+) -> str | None:
+    """Return the ID of the last open request that covers all lost keys, and only keys of this host.
+
+    It may include a key that is present, because a killed run may have restored that without recording it.
+    """
+    own_ids = {row["key_id"] for row in rows}
+    lost_ids = {row["key_id"] for row in lost}
+    for request in reversed(requests):
+        if own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"]):
+            return request["request_id"]
+    return None
+
+
+def _explain_request_problem(
+    task: ControllerTask[protocol.Options], rows: list[protocol.Row], lost: list[protocol.Row], unknown_host: str | None
+) -> str | None:
+    """Return why the lost keys cannot be requested: there is none, or a requested location has none. Else None."""
+    causes = []
+    if task.params["places"] is not None:
+        causes = [row["text"] for row in rows if row["state"] != "lost"]
+    if lost and not causes:
+        return None
+
+    cause = "; ".join(causes) or unknown_host or f"No key in keyops_keys of {task.host} is lost"
+    remedy = offer("give its location in keyops_request_places", "correct")
+    return (
+        f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost: "
+        f"{remedy}. Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key "
+        "to another location."
+    )
+
+
+def _explain_restore_problem(host: str, rows: list[protocol.Row], request_id: str | None) -> str | None:
+    """Return why the host will lack archived keys even after its lost keys are restored, or None."""
+    named = [row for row in rows if row["named"]]
+    blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable")]
+    if blocked:
+        return f"Not restored: {'; '.join(blocked[:_MAX_NAMED_KEYS])}"
+    if named or request_id or not any(row["state"] == "lost" for row in rows):
+        return None
+
+    locations = ", ".join(row["key"] for row in rows[:_MAX_NAMED_KEYS])
+    remedy = offer("Add them, or name them in keyops_request_places", "correct")
+    return f"Nothing was restored: keyops_keys of {host} has none of {locations}. {remedy}."
 
 
 def _build_rows(
@@ -179,11 +243,14 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
         certified = f", certificate {newest['subject']} until {newest['not_after']}"
     key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified}"
 
+    move = "move it away to recover the archived key"
+    if row["state"] in ("other", "unreadable"):
+        offer(move, "move_file", path=row["key"])
     texts_by_state = {
         "lost": f"is lost. The vault has {key}",
         "sound": f"is already present and intact: {key}",
-        "other": f"holds a different key, which is never overwritten; move it away to recover the archived key: {key}",
-        "unreadable": f"cannot be read ({row['problem']}); move it away to recover the archived key: {key}",
+        "other": f"holds a different key, which is never overwritten; {move}: {key}",
+        "unreadable": f"cannot be read ({row['problem']}); {move}: {key}",
     }
     text = f"{row['key']} {texts_by_state[row['state']]}"
     if row["earlier"]:
@@ -285,10 +352,9 @@ def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> str | None
     if not host_hint:
         short_name = task.host.partition(".")[0]
         host_hint = suggest(short_name, owners_by_host)
-    return (
-        f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}. If the host was renamed, add "
-        "-e keyops_former_host=NAME; otherwise check keyops_vault. For signing keys, run provision."
-    )
+    correct = offer("If the host was renamed, add -e keyops_former_host=NAME; otherwise check keyops_vault", "correct")
+    provision = offer("For signing keys, run provision", "run", playbook="provision")
+    return f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}. {correct}. {provision}."
 
 
 def _find_expected_by_owner(

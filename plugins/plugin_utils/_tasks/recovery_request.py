@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
@@ -181,16 +182,20 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
     key_ids = list(key_ids)
     for key_id in key_ids:
         if key_id in archived.frozen:
-            raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. Request the other keys without it")
+            omit = offer("Request the other keys without it", "correct")
+            unfreeze = freezes.offer_unfreezing(key_id)
+            raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. {omit}, or have {unfreeze}")
 
     for key_id in key_ids:
         owners = collect_owners(archived.revisions[key_id])
         if not owners:
-            raise ObjectNotFound(f"the vault has no record of key {key_id}: look it up with key_archive_info")
+            remedy = offer("look it up with key_archive_info", "correct")
+            raise ObjectNotFound(f"the vault has no record of key {key_id}: {remedy}")
         if key_owner not in owners:
+            remedy = offer("Correct keyops_key_owner", "correct")
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
-                f"{suggest_similar_name(key_owner, owners)}. Correct keyops_key_owner, or set keyops_former_host if "
+                f"{suggest_similar_name(key_owner, owners)}. {remedy}, or set keyops_former_host if "
                 "the host was renamed"
             )
 

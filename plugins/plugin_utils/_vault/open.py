@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultReadOnly,
     VaultUnavailable,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
@@ -132,7 +133,8 @@ def build_creation_warning(path: str, check_mode: bool) -> str:
 
 def explain_missing(path: str) -> VaultUnavailable:
     """Return the error for a SQLite vault that does not exist."""
-    return VaultUnavailable(f"vault.path: there is no vault at {path}; specify the one that key_archive created")
+    remedy = offer("specify the one that key_archive created", "correct")
+    return VaultUnavailable(f"vault.path: there is no vault at {path}; {remedy}")
 
 
 class EmptyVault(Vault):

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultReadOnly,
     VaultUnavailable,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme, sqlite_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 
@@ -339,6 +340,8 @@ class SqliteVault(Vault):
         """Convert a SQLite error to the matching VaultError, with a remedy in its message."""
         for fragment, error_class, remedy in _REMEDIES:
             if fragment in str(error):
+                if error_class is VaultFull:
+                    offer("free some space and run again", "free_space")
                 return error_class(f"vault.path: {self._path}: {remedy} ({error})")
         return VaultError(f"vault.path: {self._path}: {error}; check the disk, and that it is a local file system")
 

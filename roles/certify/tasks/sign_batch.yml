@@ -23,3 +23,5 @@
   # Each host reports a failure for its own keys.
   failed_when: __keyops_ca_result is failed and __keyops_ca_result.msg is undefined
   ignore_unreachable: true
+  vars:
+    __keyops_fails_if_unreachable: true

@@ -19,37 +19,24 @@
     path: "{{ item }}"
     state: directory
     mode: u+rwx
-  loop: "{{ __keyops_lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
+  loop: "{{ __keyops_known.lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
 
 - name: Request all lost keys
   ansible.builtin.include_tasks: request.yml
   when:
-    - __keyops_lost | length > 0
-    - __keyops_open | length == 0
+    - __keyops_known.lost | length > 0
+    - __keyops_known.open_request_id is none
 
 - name: Restore the keys
   ansible.builtin.include_tasks: recover.yml
   vars:
-    keyops_request_id: "{{ __keyops_open | last }}"
-  when:
-    - __keyops_open | length > 0
+    keyops_request_id: "{{ __keyops_known.open_request_id }}"
+  when: __keyops_known.open_request_id is not none
 
 - name: Fail if an archived key cannot be restored
   ansible.builtin.fail:
-    msg: "Not restored: {{ __keyops_blocked[:10] | map(attribute='text') | join('; ') }}"
-  vars:
-    __keyops_blocked: "{{ __keyops_known.results | selectattr('named') | selectattr('state', 'in', ['other', 'unreadable']) | list }}"
-  when: __keyops_blocked | length > 0
-
-- name: Fail when keyops_keys names none of the host's archived keys
-  ansible.builtin.fail:
-    msg: >-
-      Nothing was restored: keyops_keys of {{ inventory_hostname }} has none of
-      {{ __keyops_known.results[:10] | map(attribute='key') | join(', ') }}. Add them, or name them in keyops_request_places.
-  when:
-    - __keyops_known.results | selectattr('state', 'eq', 'lost') | length > 0
-    - __keyops_known.results | selectattr('named') | length == 0
-    - __keyops_open | length == 0
+    msg: "{{ __keyops_known.restore_problem }}"
+  when: __keyops_known.restore_problem is not none
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -19,20 +19,10 @@
   ansible.builtin.include_tasks: look.yml
   when: __keyops_asks_for_lost | bool
 
-- name: Check that the requested keys are lost
-  ansible.builtin.assert:
-    that: __keyops_not_lost | length == 0 and __keyops_lost | length > 0
-    fail_msg: >-
-      {{ (__keyops_not_lost | join('; ')) or (__keyops_known.unknown_host or '').rstrip('.')
-         or ('No key in keyops_keys of ' ~ inventory_hostname ~ ' is lost') }}.
-      Nothing was requested. A key that was delivered or removed does not count as lost: give its location in keyops_request_places. Use
-      keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key to another location.
-    quiet: true
-  vars:
-    __keyops_not_lost: >-
-      {{ (__keyops_known.results | rejectattr('state', 'eq', 'lost') | map(attribute='text') | list)
-         if keyops_request_places is defined else [] }}
-  when: __keyops_asks_for_lost | bool
+- name: Fail unless the requested keys are lost
+  ansible.builtin.fail:
+    msg: "{{ __keyops_known.request_problem }}"
+  when: __keyops_asks_for_lost | bool and __keyops_known.request_problem is not none
 
 - name: Create the recovery request
   keyops.lifecycle.recovery_request:
@@ -48,7 +38,7 @@
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
-    __keyops_lost_to_request: "{{ __keyops_lost if __keyops_asks_for_lost | bool else [] }}"
+    __keyops_lost_to_request: "{{ __keyops_known.lost if __keyops_asks_for_lost | bool else [] }}"
     __keyops_listed: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') }}"
     __keyops_wanted: >-
       {{ keyops_request_keys + (__keyops_lost_to_request | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
@@ -62,6 +52,7 @@
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
+      - When they have approved, run the playbook recover with -e keyops_request_id=ID, or restore_host again.
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'

@@ -9,14 +9,6 @@ __keyops_named: "{{ __keyops_named_ids + keyops_request_keys }}"
 __keyops_asks_for_lost: "{{ keyops_request_places is defined or not (keyops_request_all | bool or __keyops_named | length > 0) }}"
 # With -e keyops_request_places=/etc/keyops/a.key,/etc/keyops/b.key the value is a string.
 __keyops_requested_locations: "{{ keyops_request_places.split(',') if keyops_request_places is string else keyops_request_places }}"
-# Only locations that keyops_keys names count: a key is never written to a location that only the vault reports.
-__keyops_lost: "{{ __keyops_known.results | selectattr('state', 'eq', 'lost') | selectattr('named') | list }}"
-# The open recovery requests that cover all lost keys and only keys of this host, even if a restored key is not yet recorded as such.
-__keyops_open: >-
-  {{ __keyops_known.open_requests
-     | selectattr('key_ids', 'subset', __keyops_known.results | map(attribute='key_id') | list)
-     | selectattr('key_ids', 'superset', __keyops_lost | map(attribute='key_id') | list)
-     | map(attribute='request_id') | list }}
 # The destination of each requested key, with its options from keyops_keys. A key that was archived from a PKCS#12 file is not restored into
 # that file.
 __keyops_destinations: >-

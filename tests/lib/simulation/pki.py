@@ -108,6 +108,16 @@ class Authority:
         certificate = builder.sign(self._key, hashes.SHA256())
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
+    def answer(self, request: x509.CertificateSigningRequest) -> bytes:
+        """Issue by hand what a CSR asks for, and return it with the issuing CA's certificate in PEM."""
+        name = request.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)[0].value
+        builder = self._start(name, request.public_key(), "Issuing CA", self._key, days=365)
+        for extension in request.extensions:
+            if not isinstance(extension.value, x509.SubjectKeyIdentifier):
+                builder = builder.add_extension(extension.value, extension.critical)
+        certificate = builder.sign(self._key, hashes.SHA256())
+        return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
+
     def self_sign(self, name: str, key: ec.EllipticCurvePrivateKey, usage: str, days: int) -> bytes:
         """Return a self-signed certificate with one key usage bit in PEM."""
         builder = self._start(name, key.public_key(), name, key, days)

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
 
@@ -62,7 +63,9 @@ def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsEr
     """Return an error of the same class that names the CA, with a remedy if the message has none."""
     message = f"{issuer_settings.describe_ca(params)} {failure}: {error}"
     if isinstance(error, (KeyNotFound, FileMissing)):
-        message += ". Restore the file on the controller, or correct its path in issuer.authority"
+        path = params["key"] if isinstance(error, KeyNotFound) else params["certificate"]
+        restore = offer("Restore the file on the controller", "restore_file", path=path)
+        message += f". {restore}, or {offer('correct its path in issuer.authority', 'correct')}"
     elif isinstance(error, WrongPassphrase):
         message += ". Correct issuer.authority.key_passphrase"
     return type(error)(message)

@@ -2,6 +2,171 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Remedies for keys, certificates, services and the CA."""
+"""Remedies for keys, files, certificates, services and the CA."""
 
 from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import yaml
+from cryptography import x509
+
+from simulation import services
+from simulation.hosts import Host
+from simulation.ledger import Key
+from simulation.player.runs import Run
+from simulation.remedies.registry import action, run_and_follow
+from simulation.runner import Simulation
+
+#: An operator gives up a key only after the other remedies have failed this often.
+_PATIENCE = 6
+
+
+def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
+    """Return the host and name of the item that declares the key at this path, its successor or a predecessor."""
+    for host in simulation.world.hosts:
+        for name, item in host.items.items():
+            rotated = f"{item.get('rotation_dir', host.keys_dir)}/"
+            is_rotated = path.startswith(rotated) and Path(path).name.startswith(f"{Path(item['key']).name}.")
+            if path == item["key"] or is_rotated:
+                return host, name
+    return None
+
+
+def can_recover(simulation: Simulation, key_id: str) -> bool:
+    """Return whether a key can really be recovered. An operator never accepts the loss of such a key."""
+    return simulation.state.vault.can_open(key_id, simulation.world.office.list_current())
+
+
+def _may_destroy(simulation: Simulation, key: Key | None) -> bool:
+    """Return whether nothing is lost with a key's file that another remedy could save."""
+    if key is None or key.is_loss_accepted:
+        return True
+    can_be_archived = not any(copy.shows_signing for copy in simulation.state.copies if copy.key is key)
+    return not can_be_archived and not can_recover(simulation, key.key_id)
+
+
+@action
+def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Set an option in an item of ``keyops_keys``, unless that accepts a loss that can be avoided."""
+    found = find_item(simulation, remedy["key"])
+    if found is None:
+        return
+    option = remedy["option"]
+    if option == "lost" and can_recover(simulation, remedy["key_id"]):
+        return
+    if option == "destroy_unarchived" and not _may_destroy(simulation, simulation.state.find_key(remedy["key"])):
+        return
+    host, name = found
+    host.items[name][option] = yaml.safe_load(remedy["value"])
+
+
+@action
+def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Delete an item of ``keyops_keys``. That would silence any failure, so it is the last resort."""
+    requests = simulation.notes.setdefault("requests to remove an item", [])
+    requests.append(remedy["key"])
+    found = find_item(simulation, remedy["key"])
+    if found and requests.count(remedy["key"]) >= _PATIENCE:
+        host, name = found
+        del host.items[name]
+        simulation.counts["remedy: an item is given up"] += 1
+
+
+@action
+def archive_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Run ``archive`` while a key's item is present."""
+    found = find_item(simulation, remedy["key"])
+    if found is None:
+        return
+    host, name = found
+    item = host.items[name]
+    state = item.pop("state", None)
+    run_and_follow(simulation, Run("archive", limit=host.name))
+    if state:
+        item["state"] = state
+
+
+@action
+def replace_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Generate a new key in the place of one that is in use, and keep the old one."""
+    if remedy["key_id"] in [key.key_id for key in simulation.list_declared_keys()]:
+        run_and_follow(simulation, Run("rotate", {"keyops_rotate_key_ids": [remedy["key_id"]]}))
+
+
+@action
+def free_space(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Do nothing: a disk is full for one run."""
+
+
+@action
+def repair_service(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Remove the faults of a host's services, without reloading or starting any."""
+    host = simulation.world.find_host(remedy["from"])
+    for name in host.manager.list_names() if host else ():
+        host.set_service_fault(name, "")
+
+
+@action
+def renew_ca(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Renew the CA's certificate, unless that was just done."""
+    world = simulation.world
+    if (world.clock.now() - world.authority.certificate.not_valid_before_utc).days > 0:
+        world.authority.renew()
+
+
+@action
+def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Bring back the CA's key, or a missing key of a host if a backup has the one that fits its certificate."""
+    world = simulation.world
+    path = Path(remedy["path"])
+    if path == world.authority.key_path:
+        world.authority.set_down(False, world.is_ca_on_controller)
+        return
+
+    found = find_item(simulation, str(path))
+    if found is None or path.exists():
+        return
+    host, name = found
+    for backup in simulation.notes.get("backups", ()):
+        saved = backup.path.parent / host.directory.name / path.relative_to(host.disk)
+        if services.load_chain(str(saved), host.items[name]["certificate"]):
+            shutil.copy(saved, path)
+            return
+
+
+@action
+def move_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Move a file to a directory of its host that no playbook looks at."""
+    path = Path(remedy["path"])
+    for host in simulation.world.machines:
+        if path.is_relative_to(host.disk) and path.exists():
+            directory = host.disk / "aside"
+            directory.mkdir(mode=0o700, exist_ok=True)
+            path.rename(directory / f"{len(list(directory.iterdir()))}-{path.name}")
+
+
+@action
+def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Delete a file, unless messages can be decrypted only with it."""
+    simulation.settle()
+    key = simulation.state.find_key(remedy["path"])
+    if key and key.has_messages and not can_recover(simulation, key.key_id):
+        is_only_copy = [copy.key for copy in simulation.state.copies].count(key) == 1
+        if is_only_copy and not _may_destroy(simulation, key):
+            return
+    Path(remedy["path"]).unlink(missing_ok=True)
+
+
+@action
+def certify(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Have the CA answer a CSR by hand, and install the certificate. With only ``key``, its item has both paths."""
+    if "request" not in remedy:
+        host, name = find_item(simulation, remedy["key"])
+        item = host.items[name]
+        remedy = {"request": item["request"]["path"], "certificate": item["certificate"]}
+    request = Path(remedy["request"])
+    if request.is_file():
+        chain = simulation.world.authority.answer(x509.load_pem_x509_csr(request.read_bytes()))
+        Path(remedy["certificate"]).write_bytes(chain)

@@ -9,30 +9,67 @@ from __future__ import annotations
 from dataclasses import replace
 
 from simulation.player.runs import Run
-from simulation.remedies.registry import action
-from simulation.runner import Simulation
+from simulation.remedies import incidents, people
+from simulation.remedies.registry import action, run_and_follow
+from simulation.runner import Manner, Simulation
+from simulation.steps import agents, retention
+
+#: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
+_SINGLE_RUNS = ("archive", "merge", "rotate")
+_VALUES = {"REASON": "the remedy says so", "true": True, "false": False}
 
 
 def read_variables(remedy: dict) -> dict:
     """Return the extra variables that a remedy names, with a text for the placeholder ``REASON``."""
     variables = {name: value for name, value in remedy.items() if name.startswith("keyops_")}
-    return {name: "the remedy says so" if value == "REASON" else value for name, value in variables.items()}
+    if "keyops_compromised_keys" in variables:
+        variables["keyops_compromised_keys"] = variables["keyops_compromised_keys"].split(",")
+    return {name: _VALUES.get(str(value), value) for name, value in variables.items()}
 
 
 @action
 def run(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Run another playbook. If that fails, it is repeated later like any unfinished procedure."""
+    """Run another playbook. If a procedure fails, it is repeated later like any unfinished one."""
     other = Run(remedy["playbook"], read_variables(remedy))
-    if not simulation.run(other).succeeded and other.variables:
+    if other.variables.get("keyops_vault_copy") == "FILE":
+        _merge_newer_vault(simulation)
+    elif other.playbook == "decide":
+        retention.carry_out(simulation, people.find_decision(simulation, remedy["keyops_decision_id"]), Manner())
+    elif other.playbook == "retire_host" and incidents.is_being_retired(simulation, remedy["keyops_host"]):
+        return  # nobody wants to use the name again
+    elif other.playbook in _SINGLE_RUNS:
+        run_and_follow(simulation, other)
+    elif not simulation.run(other).succeeded and other.variables:
         simulation.unfinished[f"remedy-{other.playbook}"] = other
+
+
+def _merge_newer_vault(simulation: Simulation) -> None:
+    """Merge the file that a backup has replaced, if there is one."""
+    for newer in simulation.notes.get("newer vaults", [])[-1:]:
+        if simulation.run(Run("merge", {"keyops_vault_copy": str(newer.path)})).succeeded:
+            simulation.ledger.told.holds.update(newer.told.holds)
+
+
+@action
+def recover(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Run ``request``, and do what it says: let the agents answer their letters, and run ``recover``."""
+    variables = read_variables(remedy)
+    if not run_and_follow(simulation, Run("request", variables)):
+        return
+    variables["keyops_request_id"] = simulation.read_last_id("request_id")
+    agents.exchange_letters(simulation, rounds=1)
+    run_and_follow(simulation, Run("recover", variables))
 
 
 @action
 def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Add the remedy's variables to an unfinished procedure. Everything that has failed is repeated anyway."""
+    variables = read_variables(remedy)
+    if "keyops_compromised_certificate" in variables:
+        variables = incidents.find_stolen_certificate(simulation, failed)
     for subject, begun in simulation.unfinished.items():
         if begun == failed:
-            simulation.unfinished[subject] = replace(begun, variables={**begun.variables, **read_variables(remedy)})
+            simulation.unfinished[subject] = replace(begun, variables={**begun.variables, **variables})
 
 
 @action

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from simulation.player.runs import Run
+from simulation.checks.transition import require
+from simulation.player.runs import Outcome, Run
 from simulation.runner import Simulation
 
 #: Gets a remedy, and the run that has printed it. ``remedy["from"]`` is the host of the task.
@@ -21,3 +22,32 @@ def action(handler: Handler) -> Handler:
     """Register a function as the way to follow the action of the same name."""
     HANDLERS[handler.__name__] = handler
     return handler
+
+
+def follow(simulation: Simulation, failed: Run, outcome: Outcome) -> None:
+    """Do what a failed run has asked for. A playbook that several hosts ask for is run once."""
+    requested_runs = []
+    for remedy in outcome.remedies:
+        require(remedy["action"] in HANDLERS, "7: unknown action", str(remedy))
+        if remedy["action"] == "run":
+            command = {**remedy, "from": "", "text": ""}
+            if command in requested_runs:
+                continue
+            requested_runs.append(command)
+        simulation.trace(f"remedy: {remedy}")
+        simulation.counts[f"remedy: {remedy['action']}"] += 1
+        HANDLERS[remedy["action"]](simulation, remedy, failed)
+
+
+def run_and_follow(simulation: Simulation, run: Run) -> bool:
+    """Run a playbook for a remedy, and return whether it has succeeded. If not, follow its own remedies.
+
+    The run is not repeated here: as long as it is needed, the first failure asks for it again.
+    """
+    outcome = simulation.run(run)
+    waiting = simulation.notes.setdefault("failed remedies", [])
+    if not outcome.succeeded and not waiting:
+        waiting.append(run)
+        follow(simulation, run, outcome)
+        waiting.clear()
+    return outcome.succeeded

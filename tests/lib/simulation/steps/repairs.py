@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 
-from simulation.checks.transition import Broken, require
+from simulation.checks.transition import Broken
 from simulation.choices import Choices, NotApplicable
-from simulation.player.runs import Outcome, Run
-from simulation.remedies import HANDLERS
+from simulation.player.runs import Run
+from simulation.remedies.registry import follow
 from simulation.runner import Simulation
 from simulation.steps import events
 from simulation.steps.registry import step
@@ -27,13 +27,13 @@ def follow_remedies(simulation: Simulation, _choices: Choices) -> None:
     last = simulation.last
     if last.outcome.succeeded or last.is_mistyped or not last.outcome.remedies or not last.is_current(simulation.state):
         raise NotApplicable
-    _follow(simulation, last.run, last.outcome)
+    follow(simulation, last.run, last.outcome)
 
 
 @step("start", weight=0)
 def repair(simulation: Simulation, _choices: Choices) -> None:
     """End all faults, and then only follow remedies until all runs succeed. Every history ends with this."""
-    if os.environ.get("NO7"):
+    if os.environ.get("NO7") == "1":
         return
     events.remove_faults(simulation)
     for _round in range(_MAX_ROUNDS):
@@ -44,16 +44,8 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
             outcome = simulation.run(run)
             if not outcome.succeeded:
                 failures.append(f"{run}: {outcome.message}")
-                _follow(simulation, run, outcome)
+                follow(simulation, run, outcome)
         if not failures:
             simulation.counts["7: the remedies lead to success"] += 1
             return
     raise Broken("7: dead end", f"after {_MAX_ROUNDS} rounds of remedies: {' | '.join(failures)}")
-
-
-def _follow(simulation: Simulation, run: Run, outcome: Outcome) -> None:
-    for remedy in outcome.remedies:
-        require(remedy["action"] in HANDLERS, "7: unknown action", str(remedy))
-        simulation.trace(f"remedy: {remedy}")
-        simulation.counts[f"remedy: {remedy['action']}"] += 1
-        HANDLERS[remedy["action"]](simulation, remedy, run)
