@@ -17,7 +17,6 @@
   gather_facts: false
   vars:
     __keyops_done: "{{ __keyops_destruction.results | selectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
-    __keyops_left: "{{ __keyops_destruction.results | rejectattr('state', 'in', ['destroyed', 'gone', 'protected']) }}"
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
     - name: Refuse mistakes in the inventory
@@ -101,21 +100,7 @@
       run_once: true
       when: not (keyops_strict | default(false) | bool)
 
-    # Some keys can never be protected. They fail the run only if an agent's step is outstanding, or if no key was protected at all.
     - name: Fail if the decision was not carried out for every key
       ansible.builtin.fail:
-        msg: >-
-          {% for state, rows in __keyops_left | groupby('state') %}{{ rows | length }} key(s) {{ state }}: {{ __keyops_remedies[state] }}. {% endfor -%}
-          {{ ('Waiting for: ' ~ __keyops_awaited[:5] | join('; ') ~ '.') if __keyops_awaited else '' }}
-      vars:
-        __keyops_awaited: "{{ __keyops_left | map(attribute='missing') | select | unique }}"
-        __keyops_remedies:
-          not approved: collect more approvals with the playbook agents (or approve_decision and merge), and run this again
-          held: have the holds released (keyops_purpose=lift_hold), and ask for a new decision
-          archived anew: ask for a new decision
-          expired: ask for a new decision
-          not protected: if no agent's step is pending, run protect and ask for a new decision, or rotate these keys (docs/reference/agents.md)
-      when:
-        - __keyops_destruction is not skipped
-        - __keyops_left | length > 0
-        - keyops_purpose == 'destroy' or __keyops_awaited | length > 0 or __keyops_done | length == 0
+        msg: "{{ __keyops_destruction.left | join(' ') }}"
+      when: __keyops_destruction is not skipped and __keyops_destruction.left | length > 0

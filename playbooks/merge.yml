@@ -61,7 +61,5 @@
 
     - name: Fail if a statement was not merged
       ansible.builtin.fail:
-        msg: >-
-          {{ __keyops_merged.rejected | length }} statement(s) in the copy were not merged, such as {{ __keyops_merged.rejected[0] }}: no known agent has
-          signed them. Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the copy.
-      when: __keyops_merged.rejected | length > 0
+        msg: "{{ __keyops_merged.left | join(' ') }}"
+      when: __keyops_merged.left | length > 0

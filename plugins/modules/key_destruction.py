@@ -100,6 +100,12 @@ results:
       description: Whether something was destroyed, or would be.
       type: bool
       returned: success
+left:
+  description: What must still be done to carry out the decision. Empty if nothing is left.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 summary:
   description: Human-readable summary, by key. The wording may change.
   returned: success

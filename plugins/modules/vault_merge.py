@@ -82,6 +82,12 @@ rejected:
   returned: success
   type: list
   elements: str
+left:
+  description: What must still be done to merge the copy. Empty if nothing is left.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 summary:
   description: A human-readable summary by key. The wording may change.
   returned: success

@@ -41,7 +41,7 @@ class Row(TypedDict):
 
 
 class Result(TypedDict):
-    """The return values, except ``summary``."""
+    """The return values, except ``left`` and ``summary``."""
 
     changed: bool
     results: list[Row]

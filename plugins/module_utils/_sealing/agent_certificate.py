@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
 try:
@@ -30,13 +31,16 @@ except ImportError as error:
     record_missing_library(error)
 
 
-def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None, load_key: bool = True) -> bytes:
+def read_certificate(
+    text: pem.Text, option: str, now: datetime.datetime | None, load_key: bool = True, of_agent: bool = False
+) -> bytes:
     """Return the only certificate in a PEM text as DER. Surrounding text is allowed, other PEM blocks are not.
 
     Args:
         option: The option's name, for error messages.
         now: The timezone-aware time at which the certificate must be valid. None skips this check.
         load_key: False if the installed cryptography need not support the key type.
+        of_agent: Whether the certificate is a recovery agent's, which has other remedies.
 
     Raises:
         OptionError: The certificate is unusable.
@@ -59,7 +63,11 @@ def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None,
     if now and now < get_validity_time(certificate, "not_valid_before"):
         raise OptionError(f"{option}: is not valid yet; check this machine's clock, or wait")
     if now and now > get_validity_time(certificate, "not_valid_after"):
-        raise OptionError(f"{option}: has expired; give the current certificate")
+        remedy = "give the current certificate"
+        if of_agent:
+            replace = offer("replace the agent if their keys are lost", "replace_agent")
+            remedy = f"{offer(remedy, 'renew_agent')}, or {replace}"
+        raise OptionError(f"{option}: has expired; {remedy}")
     return encoded
 
 

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_can_encrypt,
@@ -107,9 +108,10 @@ def get_lost_agents(option: Mapping[str, Any]) -> frozenset[str]:
 def require_quorum(options: Sequence[GroupOption]) -> None:
     """Raise RecoveryGroupError if so many agents are lost that no recovery group could recover a new key."""
     if all(len(option["agents"]) - len(get_lost_agents(option)) < option["threshold"] for option in options):
+        remedy = offer("enrol new agents to replace the lost ones", "replace_agent")
         raise RecoveryGroupError(
             "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these "
-            "keys; enrol new agents to replace the lost ones, and run again"
+            f"keys; {remedy}, and run again"
         )
 
 
@@ -141,8 +143,8 @@ def parse_agent(where: str, option: AgentOption, now: datetime.datetime | None) 
     names.check_name(option["name"], f"{where}: its name")
     encryption_option = f"{where}: encryption_certificate"
     signing_option = f"{where}: signing_certificate"
-    encryption = read_certificate(option["encryption_certificate"], encryption_option, now)
-    signing = read_certificate(option["signing_certificate"], signing_option, now)
+    encryption = read_certificate(option["encryption_certificate"], encryption_option, now, of_agent=True)
+    signing = read_certificate(option["signing_certificate"], signing_option, now, of_agent=True)
     check_can_encrypt(encryption, encryption_option)
     check_can_sign(signing, signing_option)
     return RecoveryAgent(
@@ -161,7 +163,7 @@ def _read_wrapping_certificate(where: str, option: AgentOption, now: datetime.da
     where = f"{where}: wrapping_certificate"
     if not pem:
         return b""
-    certificate = read_certificate(pem, where, now)
+    certificate = read_certificate(pem, where, now, of_agent=True)
     check_can_wrap(certificate, where)
     return certificate
 

@@ -85,7 +85,7 @@ def read_certificate(text: str, where: str, now: datetime.datetime | None) -> by
     # Imported here, because code that only removes a layer reads no certificates.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
-    certificate = agent_certificate.read_certificate(text, where, now, load_key=False)
+    certificate = agent_certificate.read_certificate(text, where, now, load_key=False, of_agent=True)
     agent_certificate.check_can_encapsulate(certificate, where)
     try:
         read_recipient(certificate)

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
     Digest,
     Document,
@@ -198,4 +199,5 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
 def require_unexpired(decision: Decision) -> None:
     """Raise RequestExpired if a decision that the recovery agents vote on has expired."""
     if times.now() >= times.parse(decision.expires):
-        raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")
+        remedy = offer("create a new one", "request_decision", purpose=decision.purpose)
+        raise RequestExpired(f"the decision expired at {decision.expires}: {remedy}")

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
     check_digest,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
@@ -80,9 +81,8 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
     objects = vault.read([path])
     if not objects:
         suggestion = suggest_stored(vault, "decisions/", decision_id)
-        raise ObjectNotFound(
-            f"the vault has no decision {decision_id}{suggestion}: compare the ID with what the requester was shown"
-        )
+        remedy = offer("compare the ID with what the requester was shown", "correct")
+        raise ObjectNotFound(f"the vault has no decision {decision_id}{suggestion}: {remedy}")
     return objects[path]
 
 

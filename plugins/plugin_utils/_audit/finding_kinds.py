@@ -103,14 +103,20 @@ USAGE_AGAINST_CERTIFICATE = Kind(
     slug="usage-against-certificate",
     severity="high",
     title="Certificate allows more than the key's usage",
-    remedy="Have a certificate issued that allows the key's own usage only, and revoke the other one.",
+    remedy=(
+        "Have a certificate issued that allows the key's own usage only, and revoke the other one. If its file must "
+        "stay, accept this finding."
+    ),
 )
 KEY_IN_TWO_PLACES = Kind(
     id="KL009",
     slug="key-in-two-places",
     severity="high",
     title="Same private key in more than one location",
-    remedy="Keep one copy and remove the others. If several hosts need a key, generate one on each.",
+    remedy=(
+        "Keep one copy and remove the others. If several hosts need a key, generate one on each. If they must share "
+        "it, accept this finding."
+    ),
 )
 NOT_ARCHIVED = Kind(
     id="KL010",
@@ -126,7 +132,7 @@ ARCHIVED_KEY_SIGNS = Kind(
     title="Archived key that signs",
     remedy=(
         "Revoke its certificates and generate a new key: a signature by an archived key proves nothing. If the key is "
-        "not frozen, first check whether the evidence is genuine."
+        "not frozen, first check whether the evidence is genuine. Once the key is out of use, accept this finding."
     ),
 )
 CRYPTOPERIOD_OVER = Kind(
@@ -199,7 +205,7 @@ RECEIPT_WITHOUT_RECORD = Kind(
     title="Receipt without a matching archive in the vault",
     remedy=(
         "Find out whether this is the vault that the key was archived in, and whether it was rolled back. While the "
-        "key still exists, archive it again."
+        "key still exists, archive it again. Once the loss is explained, accept this finding."
     ),
 )
 LOG_WENT_BACK = Kind(
@@ -268,7 +274,8 @@ KEY_FROZEN = Kind(
     title="Archived key that is frozen",
     remedy=(
         "Review the evidence in the event log, revoke the key's certificates, and generate a new key. If the evidence "
-        "is wrong, a quorum of its agents can unfreeze the key (freeze_lift)."
+        "is wrong, a quorum of its agents can unfreeze the key (freeze_lift). Otherwise, once the key is out of use, "
+        "accept this finding."
     ),
 )
 FACTS_CONTRADICT = Kind(

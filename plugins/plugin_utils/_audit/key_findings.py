@@ -37,6 +37,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_ru
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
+_ARCHIVE_DESTROYED = (
+    "Its agents have decided to destroy its archive, so it cannot be archived again. Replace and remove the key. While "
+    "it is still needed, accept this finding."
+)
+_ARCHIVE_REFUSED = (
+    "The playbook archive refuses it, and says why. If it may have signed, replace it, and keep it until its data is "
+    "decrypted. Until then, accept this finding."
+)
+_DECLARE_AND_ARCHIVE = (
+    "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "
+    "without it."
+)
 
 #: The policy rules that have their own kind of finding. A violation of any other rule is KL023.
 _KIND_BY_RULE = {
@@ -296,15 +308,32 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
         obstacle = f" It cannot be archived: {key.refusal}"
     has_opted_out = key.declared.get("archive") in (False, "never")
 
-    if rule is None:
-        if not has_opted_out:
-            yield _build_finding(key, finding_kinds.NOT_ARCHIVED, f"its usage is {usage.name}.{obstacle}")
-    elif rule.value == "required":
+    if rule is None and not has_opted_out:
+        detail = f"its usage is {usage.name}.{obstacle}"
+        severity = ""
+    elif rule and rule.value == "required":
         detail = f"its usage is {usage.name}, and the policy requires its archive (source: {rule.source}).{obstacle}"
-        yield _build_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity=rule.severity)
-    elif rule.value == "allowed" and not has_opted_out:
+        severity = rule.severity
+    elif rule and rule.value == "allowed" and not has_opted_out:
         detail = f"its usage is {usage.name}; the policy allows an archive, but does not require it.{obstacle}"
-        yield _build_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity="low")
+        severity = "low"
+    else:
+        return
+
+    finding = _build_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity=severity)
+    yield replace(finding, remedy=_advise_on_archiving(key, context))
+
+
+def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
+    """Return the remedy for a key that is not archived, or "" if the playbook archive would archive it."""
+    assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
+    if assessed and assessed.key.is_destroyed:
+        return _ARCHIVE_DESTROYED
+    if key.refusal or any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates):
+        return _ARCHIVE_REFUSED
+    if not key.declared and not key.kept_as:
+        return _DECLARE_AND_ARCHIVE
+    return ""
 
 
 def _evaluate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:

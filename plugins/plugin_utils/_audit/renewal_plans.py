@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
@@ -250,8 +251,8 @@ def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
     if plan.step is NextStep.NONE:
         return ""
     if options.certificate and not options.can_certify:
-        return _ROTATE_WITHOUT_ISSUER
-    return _ROTATE
+        return offer(_ROTATE_WITHOUT_ISSUER, "run", playbook="rotate")
+    return offer(_ROTATE, "run", playbook="rotate")
 
 
 def _is_rotatable(key: ObservedKey) -> bool:

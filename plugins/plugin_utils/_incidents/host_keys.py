@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
@@ -61,7 +62,8 @@ def _list_names(vault: Vault, prefix: str) -> list[str]:
 def require_known_host(host: str, inventory: Collection[str], is_in_vault: bool, option: str) -> None:
     """Raise OptionError if neither the inventory nor the vault has the host, whose name is then probably mistyped."""
     if host not in inventory and not is_in_vault:
-        raise OptionError(f"{option}: neither the inventory nor the vault has {host!r}{suggest(host, inventory)}")
+        problem = offer(f"neither the inventory nor the vault has {host!r}", "correct")
+        raise OptionError(f"{option}: {problem}{suggest(host, inventory)}")
 
 
 def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
@@ -164,7 +165,8 @@ def require_recoverable(
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
     for item in keys:
         if not item.key.key_id:
-            remedy = "Give its passphrase in keyops_keys; or move the file away, and keep it: it may be the only copy"
+            move = offer("move the file away, and keep it", "move_file", path=item.key.path)
+            remedy = f"Give its passphrase in keyops_keys; or {move}: it may be the only copy"
             refusals.append(NotArchivedRefused(f"{escape_controls(item.key.path)}: it cannot be read. {remedy}"))
     for line in unrecoverable:
         refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -76,8 +77,9 @@ class RevocationStatus:
         if not self.by_hand:
             return []
         remedy = "then give their serial numbers as keyops_revoked_by_hand"
-        other = "Where the report names an issuer's error, correct that and run again instead."
-        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}. {other}"]
+        by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
+        other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
+        return [f"{by_hand} {other}"]
 
 
 def read_certificates(

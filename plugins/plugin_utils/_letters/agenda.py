@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
@@ -154,7 +155,8 @@ class _AgendaBuilder:
         for agent in self._survey.roster.agents:
             if agent.is_lost:
                 name = agent.name
-                yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
+                remedy = f"Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
+                yield f"{name} is lost. {offer(remedy, 'replace_agent', agent=name)}"
 
     def describe_unrecoverable_keys(self) -> list[str]:
         """Return a message for each reason why archived keys are damaged or lack enough agents to recover them."""
@@ -166,7 +168,8 @@ class _AgendaBuilder:
 
         problems = []
         for text, count in causes.items():
-            problems.append(f"{format_key_count(count)} NOT recoverable: {text}. See the playbook status.")
+            remedy = offer("See the playbook status.", "run", playbook="status")
+            problems.append(f"{format_key_count(count)} NOT recoverable: {text}. {remedy}")
         return problems
 
     def add_agent_changes(self) -> bool:

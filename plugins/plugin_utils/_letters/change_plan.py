@@ -23,13 +23,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Enrolment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
+    advise_declaring,
+    format_key_count,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 _get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)
@@ -296,12 +300,14 @@ def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
     fact = f"{difference.group.name}: {len(difference.group_refs)} record(s) cannot be changed"
     lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
     if lost_members and _choose_helpers(difference, lost_ids):
-        return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. Replace them."
-    return (
-        f"{fact}, because too many of their agents are lost or have failed a proof. Replace lost agents in the "
-        "inventory, and run the playbook archive for keys that are still on their hosts. Write off the others with "
-        "keyops_write_off and keyops_reason."
-    )
+        remedy = offer("Replace them.", "replace_agent")
+        return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. {remedy}"
+
+    replace = offer("Replace lost agents in the inventory", "replace_agent")
+    archive = offer("run the playbook archive for keys that are still on their hosts", "run", playbook="archive")
+    write_off = offer("Write off the others with keyops_write_off and keyops_reason.", "write_off")
+    cause = "too many of their agents are lost or have failed a proof"
+    return f"{fact}, because {cause}. {replace}, and {archive}. {advise_declaring()} {write_off}"
 
 
 def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
@@ -460,5 +466,8 @@ def _require_known_names(context: str, option_name: str, names: Iterable[str | N
     """
     for name in names:
         if name and name not in known:
-            remedy = suggest(name, known) or "; correct it, or remove it if that change is complete"
-            raise RecoveryGroupError(f"{context}: {option_name}: {name!r} is not one of its agents{remedy}")
+            remove = offer("remove it if that change is complete", "remove_agent", agent=name)
+            raise RecoveryGroupError(
+                f"{context}: {option_name}: {name!r} is not one of its agents{suggest(name, known)}; correct it, or "
+                f"{remove}"
+            )

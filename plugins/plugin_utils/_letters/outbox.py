@@ -15,6 +15,7 @@ from pathlib import Path
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
     FAILED,
@@ -32,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
 _LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
+_LOST_KEYS_REMEDY = "If an agent has lost their keys, add the name to the group's lost, and give them a successor."
 
 
 @dataclass(frozen=True)
@@ -149,16 +151,26 @@ class Outbox:
             return lines
 
         if self.check_mode:
-            lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
+            remedy = offer("Run without --check to write the new ones.", "repeat")
+            lines.append(f"(check mode) No letter was written. {remedy}")
         elif self.directory:
-            lines.append(f"Save the replies in {self.directory}/inbox.")
+            lines.append(offer(f"Save the replies in {self.directory}/inbox.", "collect_replies"))
         else:
-            lines.append("Each runs: keyops-agent answer")
+            lines.append(offer("Each runs: keyops-agent answer", "collect_replies"))
+        lines += _explain_silence(letters)
 
         if self.directory:
             for misplaced in sorted(Path(self.directory, "outbox").glob("*.reply*.txt")):
                 lines.append(f"{misplaced} is a reply. Move it to the inbox.")
         return lines
+
+
+def _explain_silence(letters: Sequence[Row]) -> list[str]:
+    """Return what to do if the agents who still owe the reply to an earlier letter can never send it."""
+    names = [row["agent"] for row in letters if not row["new"] and not row["optional"]]
+    for name in names:
+        offer(_LOST_KEYS_REMEDY, "replace_agent", agent=name)
+    return [_LOST_KEYS_REMEDY] if names else []
 
 
 def _has_all_parts(files: Sequence[str]) -> bool:

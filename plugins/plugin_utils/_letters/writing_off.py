@@ -36,7 +36,7 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
     if not reason:
         raise OptionError("reason: is required with write_off; add -e keyops_reason=REASON")
     check_reason(reason)
-    known_heads.require_current(vault)
+    known_heads.require_current(vault, refused="written off")
 
     new_keys = {}
     for selector in selectors:

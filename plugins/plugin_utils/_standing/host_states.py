@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -26,10 +27,6 @@ REBUILT = "rebuilt"
 _FORMAT = "keyops-host-state/1"
 _MEMBERS = ("host", "state", "reason")
 _REBUILT_ARGUMENTS = "-e keyops_rebuilt=true -e keyops_reason=REASON"
-_REMEDIES = {
-    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} " + _REBUILT_ARGUMENTS,
-    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} " + _REBUILT_ARGUMENTS,
-}
 
 
 @dataclass(frozen=True)
@@ -96,11 +93,24 @@ def add(vault: Vault, host: str, state: str, reason: str) -> None:
     numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
 
 
+def _explain_return_to_service(host: str, state: str) -> str:
+    """Return the remedy for a host that is compromised or retired."""
+    rebuilt = {"keyops_rebuilt": "true", "keyops_reason": "REASON"}
+    if state == RETIRED:
+        text = f"To use the name again, run retire_host with -e keyops_host={host} {_REBUILT_ARGUMENTS}"
+        return offer(text, "run", playbook="retire_host", keyops_host=host, **rebuilt)
+
+    rebuild = offer("Once it is rebuilt", "rebuild_host", host=host)
+    text = f"run compromise with -e keyops_compromised_host={host} {_REBUILT_ARGUMENTS}"
+    report = offer(text, "run", playbook="compromise", keyops_compromised_host=host, **rebuilt)
+    return f"{rebuild}, {report}"
+
+
 def require_in_service(vault: Vault | None, host: str) -> HostState:
     """Return the host's state, or raise HostRefused if the host is compromised or retired."""
     current = read(vault, host) if vault else HostState()
     if current.is_out_of_service:
-        remedy = _REMEDIES[current.state].format(escape_controls(host))
+        remedy = _explain_return_to_service(escape_controls(host), current.state)
         raise HostRefused(
             f"{escape_controls(host)} is {current.state} since {current.created[:10]} "
             f"({escape_controls(current.reason)}). {remedy}"

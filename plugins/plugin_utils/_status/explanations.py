@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
@@ -19,8 +20,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
     Route,
 )
 
-_REARCHIVE_ADVICE = "For keys that are still on their hosts, run the playbook archive."
-_WRITE_OFF_ADVICE = "Write off the others: run the playbook agents with keyops_write_off and keyops_reason."
 _DEPOSIT_STATES = {
     assessment.UNUSABLE: "that today's escrow agents cannot decrypt",
     assessment.OUTDATED: "changed since",
@@ -48,26 +47,40 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
     if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
-        remedy = (
-            f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={key.destruction_decision_id}."
-        )
+        decision_id = str(key.destruction_decision_id)
+        text = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={decision_id}."
+        remedy = offer(text, "run", playbook="decide", keyops_purpose="destroy", keyops_decision_id=decision_id)
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
-        return Cause(text, f"Restore the vault from a backup. {_REARCHIVE_ADVICE} {_WRITE_OFF_ADVICE}", is_final=True)
+        return Cause(
+            text, f"Restore the vault from a backup. {_advise_archiving()} {_advise_write_off()}", is_final=True
+        )
 
     if key.freeze and assessment.is_beyond_recovery(key, roster):
-        remedy = (
-            "Nobody can unfreeze it. Write it off: run the playbook agents with keyops_write_off and keyops_reason."
-        )
+        write_off = offer("Write it off: run the playbook agents with keyops_write_off and keyops_reason.", "write_off")
+        remedy = f"Nobody can unfreeze it. {write_off}"
         return Cause(f"frozen: {key.freeze.reason}; and too few of its agents remain", remedy)
     if key.freeze:
-        remedy = (
-            "If the evidence is wrong, run the playbook agents with keyops_unfreeze. Otherwise destroy it (decide)."
-        )
-        return Cause(f"frozen: {key.freeze.reason}", remedy)
+        unfreeze = offer("If the evidence is wrong, run the playbook agents with keyops_unfreeze.", "investigate")
+        destroy = offer("Otherwise destroy it (decide).", "request_decision", purpose="destroy")
+        return Cause(f"frozen: {key.freeze.reason}", f"{unfreeze} {destroy}")
 
     return _explain_missing_quorum(assessed.routes[0], key, roster)
+
+
+def _advise_archiving() -> str:
+    archive = offer("For keys that are still on their hosts, run the playbook archive.", "run", playbook="archive")
+    return f"{archive} {advise_declaring()}"
+
+
+def advise_declaring() -> str:
+    """Return the sentence that follows the advice to archive keys again."""
+    return offer("It skips keys that keyops_keys no longer lists, so add those first.", "add_item")
+
+
+def _advise_write_off() -> str:
+    return offer("Write off the others: run the playbook agents with keyops_write_off and keyops_reason.", "write_off")
 
 
 def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> Cause:
@@ -81,13 +94,13 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in names_by_reason.items())
     if route.can_reach_quorum:
-        return Cause(f"{text} ({reasons})", f"{explain_handover(route.reachable)} {_REARCHIVE_ADVICE}", route.reachable)
+        remedy = f"{explain_handover(route.reachable)} {_advise_archiving()}"
+        return Cause(f"{text} ({reasons})", remedy, route.reachable)
 
-    remedy = (
-        "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents, and replace any "
-        "lost ones that the inventory still lists."
-    )
-    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE_ADVICE} {_WRITE_OFF_ADVICE}", is_final=True)
+    restore = "Have the missing agents restore their keys and prove them."
+    replace = offer("enrol new agents, and replace any lost ones that the inventory still lists", "replace_agent")
+    remedy = f"{restore} If they cannot, {replace}. {_advise_archiving()} {_advise_write_off()}"
+    return Cause(f"{text} ({reasons})", remedy, is_final=True)
 
 
 def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
@@ -109,9 +122,8 @@ def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey,
 
 def explain_handover(former: Iterable[str]) -> str:
     """Return the instruction for transferring the key shares of these former recovery agents to the current ones."""
-    return (
-        f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/reference/agents.md)."
-    )
+    text = f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares"
+    return f"{offer(text, 'collect_replies')} (docs/reference/agents.md)."
 
 
 def explain_risk(route: Route, risk: str) -> str:

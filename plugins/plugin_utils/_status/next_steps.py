@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     OpenRow,
     Status,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -66,6 +67,11 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     return rows
 
 
+def _ask_agents(text: str) -> _Step:
+    """Return a step that takes an exchange of letters with the agents."""
+    return _Step(offer(text, "collect_replies"), "agents")
+
+
 def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
     """Recommend actions for unrecoverable keys, and for shares that still belong to former agents."""
     reachable_agents: set[str] = set()
@@ -93,16 +99,17 @@ def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
         yield _Step(explanations.explain_handover(sorted(unmentioned_agents)), "agents")
     if lost_agents:
         names = ", ".join(sorted(lost_agents))
-        yield _Step(f"Have the other agents restore the shares of {names} for the successors.", "agents")
+        yield _ask_agents(f"Have the other agents restore the shares of {names} for the successors.")
 
 
 def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
     """Yield advice to investigate if the status has evidence that an archived encryption key is also used to sign."""
     if status["alarms"]:
-        yield _Step(
+        text = (
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
             "archive (docs/reference/retention.md)."
         )
+        yield _Step(offer(text, "investigate"))
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
@@ -184,18 +191,19 @@ def _recommend_for_agents(status: Status) -> Iterator[_Step]:
         text = (
             f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/reference/agents.md)."
         )
-        yield _Step(text, "agents")
+        yield _Step(offer(text, "replace_agent"), "agents")
 
     unproven = [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]
     if unproven:
-        yield _Step(f"Have {', '.join(unproven)} prove that their keys work.", "agents")
+        yield _ask_agents(f"Have {', '.join(unproven)} prove that their keys work.")
 
     expiring = [row["name"] for row in agents if row["expires"] <= renewal_limit and row["state"] != "lost"]
     if expiring:
-        yield _Step(f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml.")
+        text = f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml."
+        yield _Step(offer(text, "renew_agent"))
 
     if any(not row["optional"] for row in status["letters"]):
-        yield _Step("Collect the agents' replies.", "agents")
+        yield _ask_agents("Collect the agents' replies.")
 
 
 def _recommend_for_deposits(status: Status) -> Iterator[_Step]:

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
@@ -35,6 +36,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: How many keys' records are read at once.
 _KEYS_PER_BATCH = 500
+
+_HELD = "held: "
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -133,7 +136,10 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
         return chosen, []
     if listed_ids or not chosen:
         text = f"keys: the decision cannot include {len(left_out)} of these keys: {', '.join(left_out[:5])}"
-        raise OptionError(f"{text}. Leave them out, or release their holds first")
+        remedy = offer("Leave them out", "correct")
+        if any(reason.startswith(_HELD) for reason in reasons.values()):
+            remedy += ", or " + offer("release their holds first", "request_decision", purpose="lift_hold")
+        raise OptionError(f"{text}. {remedy}")
     return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"]
 
 
@@ -151,7 +157,7 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
     reasons = {}
     if purpose != "protect":  # protect keeps the archived key, so a hold does not prevent it
         for key_id, hold_reasons in held.items():
-            reasons[key_id] = f"held: {'; '.join(hold_reasons)}"
+            reasons[key_id] = _HELD + "; ".join(hold_reasons)
     for key_id in sorted(destroyed_archives.find(task.vault, key_ids)):
         reasons[key_id] = "already destroyed"
     return reasons

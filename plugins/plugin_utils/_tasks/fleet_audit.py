@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
+    finding_actions,
     gathered_facts,
     renewal_plans,
     signing_response,
@@ -150,8 +151,13 @@ def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
 
     Problems that the operator has accepted as known risks are omitted too.
     """
+    return {**outcome, "keys": [], "findings": _list_most_severe(outcome)}
+
+
+def _list_most_severe(outcome: protocol.Outcome) -> list[protocol.FindingRow]:
+    """Return the most severe findings that are not accepted."""
     unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
-    return {**outcome, "keys": [], "findings": list(islice(unaccepted, _MAX_RETURNED_FINDINGS))}
+    return list(islice(unaccepted, _MAX_RETURNED_FINDINGS))
 
 
 def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
@@ -189,6 +195,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     outcome["responses"] = responses
     outcome["status"] = status
     outcome["notes"] += status_notes
+    finding_actions.offer_remedies(_list_most_severe(outcome))
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
     return {"changed": bool(responses), "audit": outcome, "reached": reached}

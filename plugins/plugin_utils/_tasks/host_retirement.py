@@ -21,6 +21,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -44,7 +45,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     host = params["host"]
     check_reason(params["reason"])
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, [])
+    known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
 
@@ -143,14 +144,14 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
     if params["found"] is None:
         return SearchResult()
     if state.is_compromised:
-        raise OptionError(
-            f"{params['host']} is compromised, so its replies are not trusted: wipe it, and set "
-            "keyops_host_is_gone=true"
-        )
+        wipe = offer("wipe it", "rebuild_host", host=params["host"])
+        repeat = offer("set keyops_host_is_gone=true", "repeat", keyops_host_is_gone="true")
+        raise OptionError(f"{params['host']} is compromised, so its replies are not trusted: {wipe}, and {repeat}")
     search = host_keys.parse_search_result(params["found"])
     if search.problem:
+        reach = offer("Make the host reachable, and run this again", "reach_host", host=params["host"])
         raise HostError(
-            f"{params['host']}: {search.problem}. If the host no longer exists, give keyops_host_is_gone=true"
+            f"{params['host']}: {search.problem}. {reach}. If the host no longer exists, give keyops_host_is_gone=true"
         )
     return search
 

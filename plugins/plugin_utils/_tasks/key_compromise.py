@@ -27,12 +27,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
+    compromise_steps,
     host_keys,
     revocations,
 )
@@ -40,15 +42,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
-
-_UNDECIDED_REMEDY = "Add {} to keyops_compromised_keys if the host had the key, or else to keyops_spared_keys."
-_ONLY_COPY_REMEDY = (
-    "Keep {} for now: it may have encrypted data, and today's agents cannot recover it, so this may be the only usable "
-    "copy. Decrypt its data, or make it recoverable with the playbook archive. Then remove it, and run this again."
-)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -56,7 +52,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params
     _check_options(params)
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, [])
+    known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
     survey = read_survey(task.vault, params["recovery_groups"])
@@ -185,16 +181,16 @@ def _isolate_host(
     key_ids = bans.list_for_host(vault, host)
 
     if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
-        raise OptionError(f"rebuilt: {host} was not reported as compromised; run this without it first")
+        remedy = offer("run this without it first", "repeat", keyops_rebuilt="false")
+        raise OptionError(f"rebuilt: {host} was not reported as compromised; {remedy}")
     if previous.state == host_states.REBUILT:
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
             proven = host_keys.list_proven(vault, survey, host)
             return key_ids | bans.find(vault, proven), False
         if previous.reason == reason:
-            raise OptionError(
-                f"host: {host} has since been rebuilt. Add rebuilt to continue; for a new incident, give another reason"
-            )
+            remedy = offer("Add rebuilt to continue", "repeat", keyops_rebuilt="true")
+            raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
 
     key_ids |= host_keys.list_proven(vault, survey, host)
     host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
@@ -202,7 +198,7 @@ def _isolate_host(
         state = host_states.REBUILT
         undecided = _list_undecided_keys(task, key_ids | named_key_ids)
         if undecided:
-            raise OptionError(f"rebuilt: {_UNDECIDED_REMEDY.format(', '.join(undecided))}")
+            raise OptionError(f"rebuilt: {compromise_steps.explain_undecided(undecided)}")
         _ban_keys(task, key_ids, key_ids)  # an interrupted run may not have banned them
     elif previous.is_out_of_service:
         state = previous.state
@@ -313,6 +309,7 @@ def _list_affected_hosts(
     if not searches:
         return []
     former_hosts = {rotation["host"] for rotation in key_notes.read_replacements(task.vault, key_ids)}
+    former_hosts.update(certificate.host for certificate in key_notes.read_certificates(task.vault, key_ids))
     affected = []
     for host, search in searches.items():
         has_copy = any(key.key_id in key_ids for key in search.keys)
@@ -333,37 +330,24 @@ def _list_remaining_steps(
     ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``searches`` the keys found on
     each host.
     """
-    unreached_hosts = [name for name, search in searches.items() if search.problem]
-    failed_hosts = [name for name, search in searches.items() if search.failure]
+    steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
+    steps += compromise_steps.list_for_hosts(searches, key_ids, _find_only_copies(survey, key_ids, searches))
+
     compromised_agents = []
     for agent in survey.roster.agents:
         has_stolen_key = agent.agent_id in key_ids or agent.signer_id in key_ids
         if has_stolen_key and not agent.is_lost:
             compromised_agents.append(agent.name)
-
-    keys_to_keep = _find_only_copies(survey, key_ids, searches)
-    copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
-    copies_to_remove = compromise_report.list_copies(searches, key_ids - keys_to_keep, is_declared=False)
-    copies_to_keep = compromise_report.list_copies(searches, keys_to_keep, is_declared=False)
-    undecided = _list_undecided_keys(task, key_ids)
+    if compromised_agents:
+        steps.append(compromise_steps.explain_stolen_agents(compromised_agents))
 
     host = task.params["host"]
-    hosts_to_rebuild = []
     if host and host_states.read(task.vault, host).state == host_states.COMPROMISED:
-        hosts_to_rebuild.append(host)
-
-    steps = (
-        (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
-        (undecided, _UNDECIDED_REMEDY),
-        (unreached_hosts, "Make {} reachable, and run this again with that host included."),
-        (copies_in_use, "Fix what prevented the rotation of {}, and run this again."),
-        (copies_to_remove, "Remove {}, or add it to keyops_keys, and run this again."),
-        (copies_to_keep, _ONLY_COPY_REMEDY),
-        (failed_hosts, "Fix the failure on {}, and run this again."),
-        (compromised_agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
-        (hosts_to_rebuild, "Rebuild {} and run this again with keyops_rebuilt=true, or retire it."),
-    )
-    return [template.format(", ".join(names)) for names, template in steps if names]
+        unrecoverable = (key_ids & survey.keys.keys()) - _find_recoverable(survey, key_ids)
+        needed = [survey.keys[key_id].key for key_id in sorted(unrecoverable)]
+        names = [explanations.format_key_name(key) for key in needed if not key.is_destroyed]
+        steps.append(compromise_steps.explain_rebuilding(host, names))
+    return steps
 
 
 def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]) -> set[str]:

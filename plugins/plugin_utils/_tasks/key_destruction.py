@@ -41,7 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import destruction_certificate, old_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import (
+    destruction_certificate,
+    old_shares,
+    unfinished_decisions,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -88,7 +92,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             states[row["key_id"]] = "would be " + row["state"]
         else:
             states[row["key_id"]] = row["state"]
-    return {**result, "summary": key_summary.summarize(task.vault, states)}
+    left = unfinished_decisions.list_remaining_steps(purpose, result["results"])
+    return {**result, "left": left, "summary": key_summary.summarize(task.vault, states)}
 
 
 def _prepare_certificate(params: protocol.Options) -> Any:

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_hold as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -56,8 +57,12 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
     chosen = key_history.read_selected_keys(task.vault, params["keys"], params["key_owner"])
     destroyed = destroyed_archives.find(task.vault, chosen)
-    if params["keys"]:
-        destroyed_archives.require_none(destroyed)
+    if params["keys"] and destroyed:
+        remedy = offer("Leave such keys out", "correct")
+        raise DestroyedRefused(
+            f"key {min(destroyed)}: its agents have decided to destroy its archive, so a hold cannot keep it "
+            f"({len(destroyed)} such keys). {remedy}"
+        )
     key_ids = [key_id for key_id in chosen if key_id not in destroyed]
     if not key_ids:
         raise ObjectNotFound(f"key_owner: all keys of {params['key_owner']!r} were destroyed")
@@ -81,7 +86,8 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
     if marked:
         text = f"{len(marked)} of {len(key_ids)} keys were being destroyed when the hold came: {', '.join(marked[:5])}"
         task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in marked], text)
-        raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; run the audit for details")
+        remedy = offer("run the audit for details", "run", playbook="audit")
+        raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; {remedy}")
 
 
 def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
@@ -124,9 +130,9 @@ def _require_release_approved(target: Target, hold_entries: int, in_use: list[Re
         poll: The agents' signed approvals.
     """
     if hold_entries != target.holds:
-        raise QuorumNotReached(
-            f"key {target.key_id[:16]}... was placed on hold after the agents were asked; ask for a new decision"
-        )
+        remedy = offer("ask for a new decision", "request_decision", purpose="lift_hold")
+        raise QuorumNotReached(f"key {target.key_id[:16]}... was placed on hold after the agents were asked; {remedy}")
     if not decisions.is_decided(poll, in_use):
         missing = decisions.describe_missing_approvals(poll, in_use)
-        raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} must run the playbook approve_decision")
+        remedy = offer("must run the playbook approve_decision", "collect_replies")
+        raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} {remedy}")

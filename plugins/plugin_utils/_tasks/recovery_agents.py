@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_agents as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protection_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
@@ -226,7 +227,8 @@ class _Round:
                 self.has_objection = True
 
         for path, reason in rejected.items():
-            self._problems.append(f"{path}: {reason}. Remove it from the inbox.")
+            remedy = offer("Remove it from the inbox.", "remove_file", path=path)
+            self._problems.append(f"{path}: {reason}. {remedy}")
         if not self._task.check_mode:
             for path in used_files - rejected.keys():
                 safe_files.remove(path)  # the shares in a reply must not outlive those in the vault
@@ -313,7 +315,7 @@ class _Round:
         if self._task.check_mode or self._problems:
             return
         if any(pending.is_due for pending in self._agenda.revision_retirements):
-            self._problems.append(_FORGED_RECORD_PROBLEM)
+            self._problems.append(offer(_FORGED_RECORD_PROBLEM, "investigate"))
 
     def _destroy_revisions(self, pending: RevisionRetirement) -> None:
         """Destroy the secret shares of obsolete archive records, now that this is approved and due.
@@ -488,7 +490,8 @@ class _Round:
         problems = self._problems + agenda.problems
         awaits_replies = any(not row["optional"] for row in letters)
         if agenda.old_shares and not (awaits_replies or problems or check_mode):
-            problems.append("Old shares remain, but none of today's agents can approve more. See the playbook status.")
+            remedy = offer("See the playbook status.", "run", playbook="status")
+            problems.append(f"Old shares remain, but none of today's agents can approve more. {remedy}")
         converged = not (awaits_replies or problems or agenda.completions)
 
         codes = {}
@@ -500,6 +503,8 @@ class _Round:
         lines = [f"{prefix}{text}" for text in self._change_messages]
         lines += [f"Plan: {text}" for text in agenda.plan]
         lines += outbox.describe(letters, codes)
+        if check_mode and agenda.completions:
+            lines.append(prefix + offer("Run without --check to complete the change.", "repeat"))
         lines += agenda.notes
         lines += problems
         if converged:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
 
@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_merge as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
@@ -111,7 +112,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
-    return dict(result)
+    return {**result, "left": _list_remaining_steps(result["rejected"])}
+
+
+def _list_remaining_steps(rejected: Sequence[str]) -> list[str]:
+    """Return what to do about the statements that were not merged, if there are any."""
+    if not rejected:
+        return []
+    problem = f"{len(rejected)} statement(s) in the copy were not merged, such as {rejected[0]}"
+    remedy = (
+        "Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the "
+        "copy."
+    )
+    return [f"{problem}: no known agent has signed them. {offer(remedy, 'investigate')}"]
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:

@@ -17,7 +17,28 @@ from cryptography.hazmat.primitives import serialization
 from keyops_agent import cli, dialogue
 from simulation import letters, pki
 
-_NAMES = "anna ben carl dora emil fay gus hana ivo jana karl lea max nina otto pia quin rosa sam tina".split()
+_NAMES = [
+    "anna",
+    "ben",
+    "carl",
+    "dora",
+    "emil",
+    "fay",
+    "gus",
+    "hana",
+    "ivo",
+    "jana",
+    "karl",
+    "lea",
+    "max",
+    "nina",
+    "otto",
+    "pia",
+    "quin",
+    "rosa",
+    "sam",
+    "tina",
+]
 _POST_QUANTUM_NAMES = ("dora", "gus")
 _CERTIFICATE_DAYS = 3 * 365
 
@@ -54,6 +75,11 @@ class Agent:
             key = getattr(self, f"{kind}_key")
             certificate = self._authority.self_sign(f"{self.name} {kind}", key, usage, _CERTIFICATE_DAYS)
             (self.files.folder / f"{kind}.pem").write_bytes(certificate)
+
+        post_quantum = self.files.folder / "post-quantum.pem"
+        if post_quantum.exists():
+            post_quantum.unlink()
+            self.files.make_post_quantum_key()
 
 
 class Office:

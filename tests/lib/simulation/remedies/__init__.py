@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from simulation.remedies import hosts, people, playbooks
+from simulation.remedies import hosts, incidents, people, playbooks
 from simulation.remedies.registry import HANDLERS
 
-__all__ = ["HANDLERS", "hosts", "people", "playbooks"]
+__all__ = ["HANDLERS", "hosts", "incidents", "people", "playbooks"]

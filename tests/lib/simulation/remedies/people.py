@@ -2,6 +2,132 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Remedies for agents, decisions, incidents and the audit's findings."""
+"""Remedies that involve the recovery agents: their letters, their keys and their decisions."""
 
 from __future__ import annotations
+
+from pathlib import Path
+
+from simulation import drill
+from simulation.ledger import Copy, Key
+from simulation.player.runs import Run
+from simulation.remedies.registry import action
+from simulation.runner import Manner, Simulation
+from simulation.steps import agents, retention
+
+_MAX_EXCHANGES = 8
+
+
+@action
+def collect_replies(simulation: Simulation, _remedy: dict, failed: Run) -> None:
+    """Exchange letters with the agents for as long as any of them answers."""
+    if failed.playbook != "agents" or agents.answer_all(simulation):
+        agents.exchange_letters(simulation, _MAX_EXCHANGES)
+
+
+@action
+def renew_agent(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Have the agents who still have their keys renew their certificates."""
+    for agent in simulation.world.office.list_current():
+        if agent.has_keys:
+            agent.renew()
+
+
+@action
+def replace_agent(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Ask the named agent, or else all members, whether they have their keys. Report and replace those who have not."""
+    office = simulation.world.office
+    for name in [remedy["agent"]] if "agent" in remedy else list(office.members):
+        if office.agents[name].has_keys:
+            continue
+        if name not in office.lost:
+            office.lost.append(name)
+        if name in office.members:
+            office.replace(name)
+
+
+@action
+def remove_agent(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Delete a former agent's name from the group's ``lost`` and ``successors``."""
+    office = simulation.world.office
+    office.lost = [name for name in office.lost if name != remedy["agent"]]
+
+
+@action
+def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Declare the named decryption key, or else each one that is on a host and that the status shows as at stake."""
+    if "key" in remedy:
+        keys = [simulation.state.find_key(remedy["key"])]
+    else:
+        keys = [key for key, _row in _list_unrecoverable(simulation)]
+
+    for key in keys:
+        copy = _find_archivable_copy(simulation, key)
+        name = Path(copy.path).name.partition(".")[0] if copy else None
+        if copy and name not in copy.host.items:
+            copy.host.add_item(name)
+
+
+def _find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:
+    """Return a copy of a key, among the keys of a host in service, beside which nothing shows that it signs."""
+    for copy in simulation.state.copies:
+        is_in_service = copy.host in simulation.world.hosts and not copy.host.is_out_of_service
+        if (
+            copy.key is key
+            and is_in_service
+            and Path(copy.path).parent == copy.host.keys_dir
+            and not copy.shows_signing
+        ):
+            return copy
+    return None
+
+
+@action
+def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Write off the keys that the status shows as not recoverable, but only those that really are beyond recovery."""
+    able = [agent for agent in simulation.world.office.agents.values() if agent.has_keys]
+    for key, row in _list_unrecoverable(simulation):
+        can_be_archived = row["obstacle"] != "frozen" and _find_archivable_copy(simulation, key)
+        if can_be_archived or simulation.state.vault.can_open(key.key_id, able):
+            continue
+        simulation.run(Run("agents", {"keyops_write_off": [key.key_id], "keyops_reason": "too many agents are lost"}))
+
+
+@action
+def request_decision(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Have the agents decide anew about the keys of the failed run, or else about the frozen keys."""
+    if failed.playbook != "decide":
+        keys = [key for key, row in _list_unrecoverable(simulation) if row["obstacle"] == "frozen"]
+    elif "keyops_decision_id" in failed.variables:
+        keys = [find_decision(simulation, failed.variables["keyops_decision_id"]).key]
+    else:
+        keys = [simulation.ledger.keys[key_id] for key_id in failed.variables["keyops_decision_keys"]]
+
+    for key in keys:
+        _decide(simulation, remedy["purpose"], key)
+
+
+def find_decision(simulation: Simulation, decision_id: str) -> retention.Decision:
+    """Return the operator's note of a decision."""
+    return next(decision for decision in simulation.notes["decisions"] if decision.decision_id == decision_id)
+
+
+def _decide(simulation: Simulation, purpose: str, key: Key) -> None:
+    """Request a decision, after the release of a hold if the refusal asks for that, and carry it out."""
+    decision = retention.ask_agents(simulation, purpose, key)
+    if decision:
+        agents.exchange_letters(simulation, rounds=1)
+        retention.carry_out(simulation, decision, Manner())
+    elif purpose == "destroy" and any(item.get("purpose") == "lift_hold" for item in simulation.last.outcome.remedies):
+        _decide(simulation, "lift_hold", key)
+
+
+def _list_unrecoverable(simulation: Simulation) -> list[tuple[Key, dict]]:
+    """Return the keys for which the status fails, each with its row."""
+    rows = drill.read_status(simulation.world)
+    unrecoverable = []
+    for key in simulation.list_archived_keys():
+        row = rows[key.key_id]
+        if not row["recoverable"] and not row["written_off"]:
+            unrecoverable.append((key, row))
+    return unrecoverable

@@ -45,6 +45,15 @@ def request_decision(simulation: Simulation, choices: Choices) -> None:
     purpose = "lift_hold" if is_held and choices.flag("lift_hold", 0.5) else "destroy"
     is_approved = choices.flag("approved", 0.85)
     manner = Manner.choose(choices) if is_approved and choices.flag("carry_out", 0.4) else None
+    decision = ask_agents(simulation, purpose, key)
+    if decision and is_approved:
+        agents.exchange_letters(simulation, rounds=1)
+    if decision and manner:
+        carry_out(simulation, decision, manner)
+
+
+def ask_agents(simulation: Simulation, purpose: str, key: Key) -> Decision | None:
+    """Request a decision about a key, and return it unless the request is refused."""
     variables = {
         "keyops_purpose": purpose,
         "keyops_decision_keys": [key.key_id],
@@ -54,13 +63,10 @@ def request_decision(simulation: Simulation, choices: Choices) -> None:
         "keyops_decision_certificate": str(simulation.world.officer_certificate),
     }
     if not simulation.run(Run("decide", variables)).succeeded:
-        return
+        return None
     decision = Decision(purpose, key, simulation.read_last_id("decision_id"))
     simulation.notes.setdefault("decisions", []).append(decision)
-    if is_approved:
-        agents.exchange_letters(simulation, rounds=1)
-    if manner:
-        carry_out(simulation, decision, manner)
+    return decision
 
 
 @step("retention", weight=3)

@@ -38,7 +38,7 @@ def _report(site: Site, key_id: str) -> dict:
 def test_a_rolled_back_vault_is_refused_until_the_rollback_is_accepted(site, check_mode):
     key_id = site.generate()
     site.roll_back()
-    with pytest.raises(VaultRolledBack, match="keyops_accept_rollback=REASON"):
+    with pytest.raises(VaultRolledBack, match=r"^nothing was changed, .*keyops_accept_rollback=REASON"):
         site.compromise(key_ids=[key_id], check_mode=check_mode)
     assert _list_banned(site) == set()
     site.firm.controller.run("vault_merge", accept_rollback="disk failure", recovery_groups=site.firm.groups())
@@ -70,6 +70,14 @@ def test_the_only_usable_copy_is_kept_until_archive_makes_it_recoverable(site):
     site.archive()
     assert _report(site, key_id)["recoverable"] == [key_id]
     assert site.recover(key_id) == key_id
+
+
+def test_a_host_with_an_unrecoverable_key_is_not_to_be_wiped_without_a_copy(site):
+    site.generate()
+    assert "Save its disk" not in site.compromise(host="mail1")["left"][-1]
+    site.replace_quorum()
+    warning = f"Save its disk before you wipe it: today's agents cannot recover mail1:{site.keys[0]['key']}."
+    assert site.compromise(host="mail1")["left"][-1].endswith(warning)
 
 
 def test_a_copy_is_not_to_be_removed_while_the_vault_records_its_agents_as_lost(site):

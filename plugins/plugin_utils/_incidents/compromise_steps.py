@@ -1,0 +1,96 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Word what the operator must still do after a compromise, apart from revocations."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import list_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+
+
+def explain_undecided(key_ids: Sequence[str]) -> str:
+    """Return the remedy for keys that a compromised host has used without proving that it has them."""
+    text = f"Add {', '.join(key_ids)} to keyops_compromised_keys if the host had the key"
+    add = offer(text, "repeat", keyops_compromised_keys=",".join(key_ids))
+    return f"{add}, or else to keyops_spared_keys."
+
+
+def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iterator[str]:
+    """Yield the steps for key IDs that may be mistyped, and for keys that may or may not be stolen."""
+    if unknown:
+        correct = offer(f"Correct the key ID {', '.join(sorted(unknown))}", "correct")
+        give = offer("give its certificate", "repeat", keyops_compromised_certificate="FILE")
+        yield f"{correct}, which neither the vault nor a host has, or {give}."
+    if undecided:
+        yield explain_undecided(undecided)
+
+
+def list_for_hosts(searches: Mapping[str, SearchResult], key_ids: set[str], only_copies: set[str]) -> Iterator[str]:
+    """Yield the steps for the hosts that were not reached, that still have a stolen key, or on which a task failed.
+
+    Args:
+        key_ids: The stolen keys.
+        only_copies: Those of them that may be needed to decrypt data, and that nobody can recover.
+    """
+    unreached = [name for name, search in searches.items() if search.problem]
+    if unreached:
+        text = f"Make {', '.join(unreached)} reachable, and run this again with that host included."
+        for name in unreached:
+            offer(text, "reach_host", host=name)
+        yield text
+
+    in_use = list_copies(searches, key_ids, is_declared=True)
+    if in_use:
+        yield offer(f"Fix what prevented the rotation of {', '.join(in_use)}, and run this again.", "repeat")
+
+    removable = list_copies(searches, key_ids - only_copies, is_declared=False)
+    if removable:
+        remove = _offer_for_copies(f"Remove {', '.join(removable)}", "remove_file", searches, key_ids - only_copies)
+        yield f"{remove}, or add it to keyops_keys, and run this again."
+
+    needed = list_copies(searches, only_copies, is_declared=False)
+    if needed:
+        decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", searches, only_copies)
+        archive = offer("make it recoverable with the playbook archive", "run", playbook="archive")
+        yield (
+            f"Keep {', '.join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
+            f"this may be the only usable copy. {decrypt}, or {archive}. Then remove it, and run this again."
+        )
+
+    failed = [name for name, search in searches.items() if search.failure]
+    if failed:
+        yield offer(f"Fix the failure on {', '.join(failed)}, and run this again.", "repeat")
+
+
+def _offer_for_copies(text: str, action: str, searches: Mapping[str, SearchResult], key_ids: set[str]) -> str:
+    """Offer an action for each copy of these keys that keyops_keys does not list, and return the text."""
+    for host, search in searches.items():
+        for key in search.keys:
+            if key.key_id in key_ids and not key.is_declared:
+                offer(text, action, host=host, path=key.path)
+    return text
+
+
+def explain_stolen_agents(names: Sequence[str]) -> str:
+    """Return the remedy for recovery agents whose own keys are stolen."""
+    text = f"Report the recovery agent {', '.join(names)} as lost (docs/reference/agents.md)."
+    for name in names:
+        offer(text, "replace_agent", agent=name)
+    return text
+
+
+def explain_rebuilding(host: str, unrecoverable: Sequence[str]) -> str:
+    """Return the remedy for a host that is still compromised. ``unrecoverable`` names keys that only it may have."""
+    rebuild = offer(f"Rebuild {host}", "rebuild_host", host=host)
+    repeat = offer("run this again with keyops_rebuilt=true", "repeat", keyops_rebuilt="true")
+    remedy = f"{rebuild} and {repeat}, or retire it."
+    if not unrecoverable:
+        return remedy
+
+    save = offer("Save its disk before you wipe it", "investigate")
+    return f"{remedy} {save}: today's agents cannot recover {', '.join(unrecoverable)}."

@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Remedies for incidents and for the audit's findings."""
+
+from __future__ import annotations
+
+import datetime
+from pathlib import Path
+
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from simulation.player.runs import Run
+from simulation.remedies.registry import action
+from simulation.runner import Simulation
+
+_ACCEPTED_FOR = datetime.timedelta(days=365)
+
+
+@action
+def reach_host(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Reconnect a host, which may be the CA's."""
+    world = simulation.world
+    host = world.find_host(remedy["host"])
+    if host:
+        host.is_reachable = True
+    elif not world.is_ca_on_controller:
+        world.authority.set_down(False, is_on_controller=False)
+
+
+@action
+def rebuild_host(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Reinstall a compromised host, unless that is done."""
+    host = simulation.world.find_host(remedy["host"])
+    if host and host.is_out_of_service:
+        host.install()
+        host.is_out_of_service = is_being_retired(simulation, host.name)
+
+
+def is_being_retired(simulation: Simulation, name: str) -> bool:
+    """Return whether the operators have begun to retire the host of this name."""
+    return name in simulation.unfinished and simulation.unfinished[name].playbook == "retire_host"
+
+
+def find_stolen_certificate(simulation: Simulation, compromise: Run) -> dict:
+    """Get a stolen key's certificate from the CA, if it has issued any, and return the variable that names the file."""
+    key = simulation.ledger.keys[compromise.variables["keyops_compromised_keys"][0]]
+    if not key.certificates:
+        return {}
+    path = simulation.world.desk / f"stolen-{key.name}.crt"
+    path.write_bytes(list(key.certificates.values())[-1].public_bytes(Encoding.PEM))
+    return {"keyops_compromised_certificate": str(path)}
+
+
+@action
+def investigate(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Do nothing: what a person finds out changes nothing by itself."""
+
+
+@action
+def decrypt_data(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Decrypt all data with a stolen key that cannot be archived, and then remove this copy of it."""
+    key = simulation.state.find_key(remedy["path"])
+    if key and _has_seen(simulation, f"copy {remedy['path']}"):
+        key.is_loss_accepted = True
+        Path(remedy["path"]).unlink(missing_ok=True)
+
+
+@action
+def accept_finding(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Accept a finding if it is still there after the other parts of its remedy were followed."""
+    if _has_seen(simulation, f"finding {remedy['fingerprint']}"):
+        expires = (simulation.world.clock.now() + _ACCEPTED_FOR).date().isoformat()
+        item = {"id": remedy["id"], "fingerprint": remedy["fingerprint"], "reason": "examined", "expires": expires}
+        simulation.world.variables.setdefault("keyops_audit_accepted", []).append(item)
+
+
+@action
+def accept_lost_head(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """List a head of the log that a restored backup lacks."""
+    simulation.world.variables.setdefault("keyops_known_lost_heads", []).append(remedy["digest"])
+
+
+def _has_seen(simulation: Simulation, problem: str) -> bool:
+    """Note a problem, and return whether the operator has already met it. A last resort waits for that."""
+    seen = simulation.notes.setdefault("seen problems", [])
+    seen.append(problem)
+    return seen.count(problem) > 1
