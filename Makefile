@@ -19,7 +19,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
 with_leak_hunt := static unit-host ansible-lint docs
 # The longest first.
-side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm story
+side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm simulate story
 at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment
 # Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
 needs := tests/tools/needs
@@ -86,7 +86,8 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@$(MAKE) machine
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
-	@$(at_once) -o vault-servers warm= -j 2 repetitions systemd hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
+	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) -j 2 \
+		repetitions simulate systemd hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
 
 .PHONY: repetitions
 repetitions: setup
@@ -172,6 +173,12 @@ run-unit-host:
 	@tests/tools/venv $(build)/venv-host host 3.9
 	$(step) "unit tests of the host's half: oldest Python and libraries"
 	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest tests/unit/plugins/module_utils tests/unit/test_vectors.py
+
+.PHONY: simulate
+simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; REPLAY=file repeats a list of commands)
+	$(step) "simulation of a fleet"
+	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage simulate python -m simulation \
+		--histories $(or $(HISTORIES),12) --steps $(or $(STEPS),40) $(if $(REPLAY),--replay $(REPLAY))
 
 .PHONY: story
 story: collection ## Run the demo on the oldest ansible-core

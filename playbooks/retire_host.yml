@@ -52,6 +52,12 @@
       diff: false
       when: __keyops_retirement.results | length > 0
 
+    # First, so that no run after an interruption reports success for a host whose certificates are revoked.
+    - name: Record the retirement
+      ansible.builtin.import_tasks: tasks/retirement_step.yml
+      vars:
+        __keyops_stage: record
+
     - name: Revoke
       ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
@@ -59,7 +65,7 @@
         __keyops_to_confirm: "{{ __keyops_retirement.to_confirm }}"
         __keyops_revocation_reason: cessationOfOperation
 
-    - name: Record the retirement
+    - name: Record the revocations
       ansible.builtin.import_tasks: tasks/retirement_step.yml
       vars:
         __keyops_stage: record

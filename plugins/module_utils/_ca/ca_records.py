@@ -195,6 +195,10 @@ class Records:
             files.append(safe_files.NewFile(path, content, 0o644))
         safe_files.replace_all(files)
 
+    def has_revocation(self, serial: int) -> bool:
+        """Return whether this process can see a revocation of this serial number."""
+        return os.path.lexists(os.path.join(self.path, "revoked", f"{serial:x}.json"))
+
     def read_revocations(self) -> dict[str, Revocation]:
         """Return the recorded revocations by serial number. Raise StateError if one is damaged."""
         revocations = {}

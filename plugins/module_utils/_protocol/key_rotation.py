@@ -78,7 +78,7 @@ class CurrentCertificate(TypedDict):
     #: The earliest expiry among its issuers that are in its file.
     chain_not_after: str | None
     issuer_id: str | None
-    #: Its DER in hexadecimal, only for an ACME issuer.
+    #: Its DER in hexadecimal.
     leaf: str | None
 
 

@@ -214,8 +214,7 @@ def _read_separate_chain(item: KeyItem) -> list[CertificateFacts]:
 def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> CurrentCertificate:
     """Return the validity period and issuer of the certificate that is installed for a key to be rotated.
 
-    ``item`` has the key's options. If it uses ACME, the result's ``leaf`` is the certificate's DER in hexadecimal.
-    Unknown values are None, and all are if there is no certificate for the key ``key_id``.
+    ``item`` has the key's options. Unknown values are None; all are if the key ``key_id`` has no certificate.
     """
     current = _read_current(item)
     if current is None or not current.certificates or current.certificates[0].key_id != key_id:
@@ -229,7 +228,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         not_after=description["not_after"],
         chain_not_after=_find_chain_expiry(item, current),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
-        leaf=leaf.der.hex() if item["acme"] else None,
+        leaf=leaf.der.hex(),
     )
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
@@ -30,12 +31,14 @@ class Upkeep:
 
     Attributes:
         not_after: By key reference, the earliest expiry in the chain of the key's issuer, if it is known.
+        records: By key reference, the records of the key's issuer, if the controller has them.
         renewed_crls: The paths of the CRLs that were renewed, or would be.
         errors: By the CA's certificate, why its CRL could not be renewed.
         needs_task: Whether a CA is on a token or another host, where only a task can renew its CRL.
     """
 
     not_after: dict[str, datetime.datetime | None] = field(default_factory=dict)
+    records: dict[str, Records] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
     renewed_crls: list[str] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
@@ -49,6 +52,8 @@ def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: 
         status = issuer.inspect(playbook_dir, now)
         upkeep.warnings += status.warnings
         upkeep.not_after.update(dict.fromkeys(keys, status.not_after))
+        if status.records:
+            upkeep.records.update(dict.fromkeys(keys, status.records))
     return upkeep
 
 

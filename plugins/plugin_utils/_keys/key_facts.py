@@ -47,6 +47,7 @@ class InstalledCertificate:
         chain_not_after: The earliest expiry among the CA certificates that are installed with it.
         issuer_id: The identity of its issuer, if this collection installed it.
         renew_after: The time from which its CA asks for renewal (RFC 9773).
+        is_revoked: Whether the vault or the CA's records say that it is revoked.
     """
 
     not_before: datetime.datetime
@@ -54,6 +55,7 @@ class InstalledCertificate:
     chain_not_after: datetime.datetime | None = None
     issuer_id: str | None = None
     renew_after: datetime.datetime | None = None
+    is_revoked: bool = False
 
     @property
     def end(self) -> datetime.datetime:

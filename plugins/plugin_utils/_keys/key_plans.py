@@ -92,16 +92,19 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     generated = vault.generated or host.file_time
     banned = _find_ban_time(host, vault, criteria)
+    is_revoked = host.certificate is not None and host.certificate.is_revoked
     key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
     if banned:
         key_reasons.append(Reason("it is banned as compromised"))
+    elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
+        key_reasons.append(Reason("its certificate is revoked"))
     certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
     has_expired = host.certificate is not None and host.certificate.end <= criteria.now
     plan = KeyPlan(
         state="current",
         reasons=(*key_reasons, *certificate_reasons),
         generated=generated,
-        is_urgent=has_expired or banned is not None,
+        is_urgent=has_expired or is_revoked or banned is not None,
     )
 
     if host.is_switched:

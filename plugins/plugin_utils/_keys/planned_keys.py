@@ -11,12 +11,18 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import key_plans, key_records, predecessor_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
+    key_plans,
+    key_records,
+    known_revocations,
+    predecessor_plans,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
     Criteria,
     HostFacts,
@@ -44,6 +50,8 @@ class InspectedKey:
         row: The host's validated description.
         advice: The renewal information of its ACME server; empty without any.
         sharers: The hosts of the play that have or had the same key, according to their own results.
+        ca_records: The records of the key's issuer, if the controller has them.
+        is_revoked: Whether the key's certificate is known to be revoked; ``plan_all`` finds that out.
     """
 
     item: KeyItem = field(repr=False)
@@ -52,6 +60,8 @@ class InspectedKey:
     advice: RenewalAdvice
     is_delivered: bool = False
     sharers: Sharers | None = None
+    ca_records: Records | None = None
+    is_revoked: bool = False
 
 
 @dataclass(frozen=True)
@@ -116,7 +126,7 @@ def plan_all(
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys))
-    planned = [_plan(key, records, None, criteria) for key in keys]
+    planned = [_plan(key, records, None, criteria) for key in _mark_revoked(keys, vault)]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
@@ -132,6 +142,14 @@ def plan_all(
 def depends_on_sharing(key: PlannedKey) -> bool:
     """Return whether a key is about to get a successor, which it must not if another host decrypts with it."""
     return key.plan.state == "due" and key_plans.may_split_shared_key(key.inspected.options, key.row["usage"])
+
+
+def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[InspectedKey]:
+    """Return the keys with ``is_revoked`` set."""
+    leaves = {key.row["key"]: key.row["leaf"] for key in keys if key.row["leaf"]}
+    ca_records = {key.row["key"]: key.ca_records for key in keys if key.ca_records}
+    revoked = known_revocations.find(leaves, ca_records, vault)
+    return [replace(key, is_revoked=key.row["key"] in revoked) for key in keys]
 
 
 def _list_sealed_keys(keys: Sequence[InspectedKey]) -> dict[str, str | None]:
@@ -181,6 +199,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             chain_not_after=parse_optional_time(row["chain_not_after"]),
             issuer_id=row["issuer_id"],
             renew_after=key.advice.get("renew_after"),
+            is_revoked=key.is_revoked,
         )
     successor = None
     if row["next_key_id"]:

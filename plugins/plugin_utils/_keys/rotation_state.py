@@ -43,6 +43,7 @@ class RotationState:
         sharers: By key ID, the hosts of the play that have or had a key that is not archived.
         service_rows: By key reference, what key_services has reported at the start of the run.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
+        instructions: What the operator must do for each successor that this task has left waiting.
     """
 
     params: Options = field(repr=False)
@@ -70,6 +71,7 @@ class RotationState:
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    instructions: list[str] = field(default_factory=list)
 
     def list_open(self, keys: Iterable[str] | None = None) -> list[str]:
         """Return those of the keys, by default of all, that the run has not stopped."""
@@ -139,6 +141,7 @@ class RotationState:
             advice={} if progress.is_replaced else self.advice.get(key, {}),
             is_delivered=progress.outcome == "delivered",
             sharers=self.sharers.get(row["key_id"] or ""),
+            ca_records=self.upkeep.records.get(key),
         )
 
     def begin_step(self, keys: Sequence[str], last_module: str | None = None) -> None:

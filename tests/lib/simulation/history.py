@@ -17,10 +17,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from simulation import runner
+from simulation import runner, summary
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, Command, NotApplicable
 from simulation.clock import Clock
+from simulation.faults import Play
 from simulation.player import playbooks
 from simulation.runner import Simulation
 from simulation.steps import STEPS
@@ -39,12 +40,14 @@ class Result:
     Attributes:
         promise: The promise that was broken, or the class of an unexpected exception; None if the history has passed.
         trace: The commands, and the runs within each.
+        ending: The files, vault objects, services and revocations at the end, without anything random.
     """
 
     commands: list[Command] = field(default_factory=list)
     promise: str | None = None
     detail: str = ""
     trace: list[str] = field(default_factory=list)
+    ending: list[str] = field(default_factory=list)
     counts: Counter[str] = field(default_factory=Counter)
 
 
@@ -62,17 +65,17 @@ def draw(seed: str, length: int) -> Result:
             take_step(simulation, name, Choices(chance), result)
         take_step(simulation, "repair", Choices(chance), result)
 
-    return _simulate(take_steps)
+    return _simulate(take_steps, playbooks.play, Clock())
 
 
-def replay(commands: list[Command]) -> Result:
+def replay(commands: list[Command], play: Play = playbooks.play, clock: Clock | None = None) -> Result:
     """Take the steps of these commands, except those that are no longer applicable."""
 
     def take_steps(simulation: Simulation, result: Result) -> None:
         for command in commands:
             take_step(simulation, command.step, Choices(given=command.arguments), result)
 
-    return _simulate(take_steps)
+    return _simulate(take_steps, play, clock or Clock())
 
 
 def parse(text: str) -> list[Command]:
@@ -107,13 +110,13 @@ def create_directory() -> Iterator[Path]:
         yield Path(name).resolve()
 
 
-def _simulate(take_steps: Callable[[Simulation, Result], None]) -> Result:
+def _simulate(take_steps: Callable[[Simulation, Result], None], play: Play, clock: Clock) -> Result:
     result = Result()
 
     def trace(line: str) -> None:
         result.trace.append(f"    {line}")
 
-    with create_directory() as directory, runner.start(directory, Clock(), playbooks.play, trace) as simulation:
+    with create_directory() as directory, runner.start(directory, clock, play, trace) as simulation:
         result.counts = simulation.counts
         try:
             take_steps(simulation, result)
@@ -124,10 +127,9 @@ def _simulate(take_steps: Callable[[Simulation, Result], None]) -> Result:
             result.promise = type(error).__name__
             result.detail = traceback.format_exc()
 
-        text = "\0".join([*result.trace, result.detail]).replace(f"{directory}/", "")
-        for key in simulation.ledger.keys.values():
-            text = text.replace(key.key_id, f"<{key.name}>").replace(key.key_id[:16], f"<{key.name}>")
-        *result.trace, result.detail = text.split("\0")
+        result.trace = [summary.make_readable(simulation, line) for line in result.trace]
+        result.detail = summary.make_readable(simulation, result.detail)
+        result.ending = summary.describe_world(simulation)
     return result
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The simulation's own record of what exists and what has happened. Nothing in it comes from the product's assessment."""
+"""The simulation's own record of what exists and has happened. None of it is the product's assessment."""
 
 from __future__ import annotations
 
@@ -67,6 +67,7 @@ class Told:
         users: The pairs of a host's directory and a key ID for which ``provision`` has succeeded.
         first_users: By key ID, the name of the host that was the only one with the key during such a run.
         certificates: The serial numbers of the certificates that were installed during such a run.
+        revocations: The serial numbers of the certificates that a run has revoked.
         host_thefts: By the name of each host that was reported as compromised, the IDs of its keys in ``first_users``.
     """
 
@@ -74,6 +75,7 @@ class Told:
     users: set[tuple[Path, str]] = field(default_factory=set)
     first_users: dict[str, str] = field(default_factory=dict)
     certificates: set[int] = field(default_factory=set)
+    revocations: set[int] = field(default_factory=set)
     host_thefts: dict[str, list[str]] = field(default_factory=dict)
 
 

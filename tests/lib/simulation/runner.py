@@ -147,6 +147,7 @@ class Simulation:
                 copy.key.is_loss_accepted |= copy.path.startswith(paths)
 
     def _record_what_was_told(self, step: Transition) -> None:
+        self.ledger.told.revocations.update(step.after.revoked - step.before.revoked)
         if not step.is_success_of("provision"):
             return
         for host in step.list_hosts():

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A service manager and its services. All state is in files, so it survives a killed run and serves real Ansible too."""
+"""A service manager and its services. The state is in files, so it survives a kill and serves real Ansible too."""
 
 from __future__ import annotations
 

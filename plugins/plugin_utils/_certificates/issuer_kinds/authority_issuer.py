@@ -137,7 +137,8 @@ class AuthorityIssuer(Issuer):
             ca = ca_settings.load_ca(params)
         except KeyopsError as error:
             return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
-        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)))
+        records = Records(params["records"], params["certificate"], ca.key_id)
+        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records)
 
     def renew_crl(self, context: CrlContext) -> str | None:
         if self.needs_crl_task():

@@ -18,6 +18,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -86,10 +87,12 @@ class IssuerStatus:
     Attributes:
         not_after: The earliest expiry in the CA's chain, or None if it is unknown.
         warnings: Texts that are the same for all hosts.
+        records: The CA's records, if the controller has them.
     """
 
     not_after: datetime.datetime | None = None
     warnings: tuple[str, ...] = ()
+    records: Records | None = field(default=None, compare=False)
 
 
 class Issuer(ABC):

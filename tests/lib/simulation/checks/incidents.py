@@ -20,6 +20,8 @@ def check_compromise(step: Transition) -> Iterator[str]:
         return
     stolen = {key.key_id: key for key in _list_reported_keys(step)}
     for host in step.world.hosts:
+        if host.is_out_of_service:  # it is never contacted
+            continue
         for name in serving.list_serving_keys(host):
             key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
             require(key_id not in stolen, "4: stolen key", f"the service of {name} on {host.name} still presents it")

@@ -25,8 +25,9 @@ def _list_changes(step: Transition) -> list[str]:
 
 
 def _list_lasting_changes(step: Transition) -> list[str]:
-    """Return the changes other than log events and reports."""
-    return [name for name in _list_changes(step) if not name.startswith(("events/", str(step.world.desk)))]
+    """Return the changes other than log events, reports, and the CA's memory of which notes it has already read."""
+    changes = [name for name in _list_changes(step) if not name.startswith(("events/", str(step.world.desk)))]
+    return [name for name in changes if not name.endswith("/compared-notes")]
 
 
 def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:

@@ -26,7 +26,7 @@ def check_services_after_rotation(step: Transition) -> Iterator[str]:
             if is_manual and f"{item['key']}.next" in step.after.files:
                 continue
             _check_chain(step, host, name)
-            if not is_manual and step.after.crl:
+            if not is_manual and step.after.crl is not None:
                 require(step.after.crl.next_update_utc > step.world.clock.now(), "3: CRL", "the CRL has expired")
             was_renewed = step.after.files[item["certificate"]] != step.before.files.get(item["certificate"])
             yield f"3: a service presents a valid {'new' if was_renewed else 'old'} certificate"
@@ -57,9 +57,8 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
     key = step.after.find_key(host.items[name]["key"])
     is_matching = key is not None and key.key_id == pki.compute_key_id(chain[0].public_key())
     require(is_matching, "3: key", f"{subject} presents another key than the one in its file")
-    require(
-        chain[0].serial_number not in step.ledger.revoked, "3: revoked", f"{subject} presents a revoked certificate"
-    )
+    is_revoked = chain[0].serial_number in step.ledger.revoked and _can_see_revocation(step, chain[0])
+    require(not is_revoked, "3: revoked", f"{subject} presents a revoked certificate")
 
     now = step.world.clock.now()
     for certificate, issuer in zip(chain, [*chain[1:], step.world.authority.root]):
@@ -67,3 +66,9 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
         require(is_valid, "3: expired", f"{subject} presents an expired certificate of {certificate.subject}")
         require(certificate.issuer == issuer.subject, "3: chain", f"{subject} presents an incomplete chain")
         certificate.verify_directly_issued_by(issuer)
+
+
+def _can_see_revocation(step: Transition, certificate: x509.Certificate) -> bool:
+    """Return False if only a CA on another host knows of a revocation, because the vault was restored since."""
+    is_forgotten = certificate.serial_number not in step.ledger.told.revocations
+    return step.world.is_ca_on_controller or not is_forgotten

@@ -10,12 +10,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from simulation.choices import Choices
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
+from simulation.steps import events
 from simulation.steps.registry import step
 
 
 @step("start", weight=0)
 def fleet(simulation: Simulation, choices: Choices) -> None:
-    """Set up a web server and a mail server, and provision them. Every history begins with this."""
+    """Set up a web server and a mail server, provision them, and make a backup. Every history begins with this."""
     world = simulation.world
     world.is_ca_on_controller = not choices.flag("remote_ca", 0.3)
     if choices.flag("short_retention", 0.5):
@@ -23,6 +24,7 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
     world.add_host("www")
     world.add_host("mail", "smtp")
     simulation.run(Run("provision"))
+    events.back_up(simulation, choices)
 
 
 @step("routine", weight=6)

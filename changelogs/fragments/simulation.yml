@@ -1,0 +1,9 @@
+---
+minor_changes:
+  - all modules - a result whose messages say what to do also has ``remedies``, with the same steps in a form that a program can follow.
+bugfixes:
+  - >-
+    rotate role, key_rotation_info - a key is due if the vault notes that its certificate is revoked. The role also consults the records of a CA
+    on the controller. Before, the run succeeded while services presented that certificate.
+  - compromise playbook - no longer succeeds while a service still presents the stolen key because its file was deleted.
+  - retire_host playbook - records the retirement before it revokes, so that ``rotate`` does not report success after an interruption.

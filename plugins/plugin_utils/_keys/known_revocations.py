@@ -1,0 +1,62 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find out which of a host's installed certificates are revoked, without contacting any CA.
+
+The vault notes the revocations of ``compromise`` and ``retire_host``. A CA on the controller also knows those that were
+made in other ways, or that a restored vault has forgotten.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
+_MIN_SERIAL_LENGTH = 8
+#: In bytes, as RFC 5280 allows.
+_MAX_SERIAL_LENGTH = 20
+
+
+def find(leaves: Mapping[str, str], ca_records: Mapping[str, Records], vault: Vault | None) -> set[str]:
+    """Return the references of the keys whose certificates are revoked.
+
+    Args:
+        leaves: By key reference, the installed certificate's DER in hexadecimal, as the host has reported it.
+        ca_records: By key reference, the records of the key's issuer, if the controller has them.
+    """
+    revoked = set()
+    digests = {}
+    with explain_malformed_reply("its certificates"):
+        for key, leaf in leaves.items():
+            certificate = _decode(leaf)
+            digests[key] = canonical.hash_bytes(certificate)
+            if key in ca_records and _is_recorded_as_revoked(certificate, ca_records[key]):
+                revoked.add(key)
+
+    if vault is not None and digests:
+        noted = key_notes.find_revoked(vault, set(digests.values()))
+        revoked.update(key for key, digest in digests.items() if digest in noted)
+    return revoked
+
+
+def _decode(leaf: str) -> bytes:
+    try:
+        return bytes.fromhex(leaf)
+    except ValueError as error:
+        raise FormatError("a certificate is not hexadecimal") from error
+
+
+def _is_recorded_as_revoked(certificate: bytes, records: Records) -> bool:
+    serial = certificate_parts.read(certificate, tolerant=True).fields[0].body
+    if not _MIN_SERIAL_LENGTH <= len(serial) <= _MAX_SERIAL_LENGTH:
+        return False
+    return records.has_revocation(int.from_bytes(serial, "big"))

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Histories can be reproduced, and one that breaks a promise is shrunk."""
+
+import pytest
+from simulation import history
+from simulation.choices import Choices, Command, NotApplicable
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import issuer_upkeep
+
+
+def test_a_seed_and_its_commands_both_reproduce_a_history():
+    first = history.draw("any seed", 5)
+    second = history.draw("any seed", 5)
+    replayed = history.replay(history.parse("\n".join(map(str, first.commands))))
+
+    assert first.promise is None
+    assert first.commands == second.commands == replayed.commands
+    assert first.ending == second.ending == replayed.ending
+
+
+def test_a_fault_of_the_product_is_found_and_shrunk(monkeypatch):
+    monkeypatch.setattr(issuer_upkeep, "renew_crls", lambda *_arguments: None)
+    commands = history.parse("fleet short_retention=yes\n back_up\n wait days=35\n rotate limit=host2")
+
+    shrunk = history.shrink(history.replay(commands), seconds=600)
+
+    assert shrunk.promise == "3: CRL"
+    assert list(map(str, shrunk.commands)) == ["fleet", "wait days=35", "rotate"]
+
+
+def test_a_choice_that_no_longer_exists_makes_a_step_inapplicable():
+    choices = Choices(given=Command.parse("rotate host=host1 kill=3").arguments)
+
+    assert choices.maybe("kill", range(5), probability=0) == 3
+    assert not choices.flag("repeat", probability=1)
+    with pytest.raises(NotApplicable):
+        choices.one("host", ["host2"])
