@@ -99,7 +99,7 @@ class Simulation:
         self.last = real
         if real.is_success_of(run.playbook):
             self.unfinished = {subject: begun for subject, begun in self.unfinished.items() if begun != run}
-        if real.is_success_of("retire_host"):
+        if real.is_success_of("retire_host") and not run.variables.get("keyops_rebuilt"):
             self.world.hosts = [host for host in self.world.hosts if host.name != run.variables["keyops_host"]]
         return real.outcome
 

@@ -28,7 +28,7 @@ def read_variables(remedy: dict) -> dict:
 
 
 @action
-def run(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Run another playbook. If a procedure fails, it is repeated later like any unfinished one."""
     other = Run(remedy["playbook"], read_variables(remedy))
     if other.variables.get("keyops_vault_copy") == "FILE":
@@ -36,7 +36,8 @@ def run(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     elif other.playbook == "decide":
         retention.carry_out(simulation, people.find_decision(simulation, remedy["keyops_decision_id"]), Manner())
     elif other.playbook == "retire_host" and incidents.is_being_retired(simulation, remedy["keyops_host"]):
-        return  # nobody wants to use the name again
+        if failed.playbook == "archive":  # nothing else is needed on a host before its retirement can end
+            simulation.run(other)
     elif other.playbook in _SINGLE_RUNS:
         run_and_follow(simulation, other)
     elif not simulation.run(other).succeeded and other.variables:
