@@ -54,6 +54,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import find_recovery_options
+
 
 def keys_to_request(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] = ()
@@ -68,7 +70,7 @@ def keys_to_request(
     declared = {item["key"]: item for item in keys}
     items = []
     for row in rows:
-        items.append({"key_id": row["key_id"], "key": row["key"], **declared.get(row["key"], {})})
+        items.append({"key_id": row["key_id"], "key": row["key"], **find_recovery_options(row["key"], declared)})
     for key_id in key_ids:
         items.append({"key_id": key_id})
     return items

@@ -14,6 +14,7 @@ description:
   - Returns an item for each requested key that has a destination. This is the one in the recovery request or, failing
     that, the location from which the host last archived the key, if O(keys) still lists it.
   - A key that was archived from a PKCS#12 file is not written back to that file.
+  - A key's successor and predecessors get its passphrase, PIN, mode, owner and group.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, host
 options:
@@ -54,6 +55,8 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import find_recovery_options
+
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 
 
@@ -75,7 +78,7 @@ def recovery_places(
     for row in rows:
         location = row.get("requested_place") or _find_archived_location(row, declared, host)
         if location:
-            items.append({**declared.get(location, {}), "key_id": row["key_id"], "key": location})
+            items.append({**find_recovery_options(location, declared), "key_id": row["key_id"], "key": location})
     return items
 
 

@@ -150,6 +150,11 @@ switched:
   returned: unless the host or the vault has failed
   type: list
   elements: str
+instructions:
+  description: For each successor that this task has left waiting for a certificate, what to do.
+  returned: if there is any
+  type: list
+  elements: str
 removed:
   description: The old keys that were removed at the end of their retention period or as stolen, or would be.
   returned: unless the host or the vault has failed

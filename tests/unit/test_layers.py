@@ -23,7 +23,7 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 #: ones.
 HOST_LAYERS = [
     ["_protocol"],
-    ["_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
+    ["_remedies", "_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
     ["_predictions", "_platform"],
     ["_model", "_host_task"],
     ["_formats"],

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 #: The maximum number of files that one message names.
 _MAX_REPORTED_FILES = 20
@@ -83,7 +84,8 @@ def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_ke
         return facts
     if reference.is_pkcs12(item["key"]):
         raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
-    raise KeyNotFound(f"{item['key']}: there is no key; generate it with private_key first")
+    remedy = offer("generate it with private_key first", "run", playbook="provision")
+    raise KeyNotFound(f"{item['key']}: there is no key; {remedy}")
 
 
 def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, key_validation, pem, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -204,7 +205,7 @@ def _detect_der_format(data: bytes) -> _KeyFile:
 def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
     """Return the PKCS#8 fields of a key file, decrypting it if necessary."""
     if source.encrypted and passphrase is None:
-        raise WrongPassphrase("the key is encrypted; give its passphrase")
+        raise WrongPassphrase(f"the key is encrypted; {offer('give its passphrase', 'correct')}")
     if source.container == "pkcs8":
         return pkcs8.parse(source.content)
     if source.container == "traditional" and not source.encrypted:

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, open_key, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
@@ -329,5 +330,5 @@ def _build_recovery_error(
         error_class = type(problems[-1])
         return error_class(message)
     if missing_approvals:
-        message += ". If replies are in the inbox, store them with the playbook agents"
+        message += f". If replies are in the inbox, {offer('store them with the playbook agents', 'collect_replies')}"
     return QuorumNotReached(message)

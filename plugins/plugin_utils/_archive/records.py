@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
@@ -126,10 +127,8 @@ def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[Revision
     for key_id, series in revisions_by_key.items():
         if not any(series):
             suggestion = suggest_stored(vault, "records/", key_id)
-            raise ObjectNotFound(
-                f"{option}: the vault has no record of key {key_id}{suggestion}; look "
-                "it up with the playbook status and keyops_find"
-            )
+            remedy = offer("look it up with the playbook status and keyops_find", "correct")
+            raise ObjectNotFound(f"{option}: the vault has no record of key {key_id}{suggestion}; {remedy}")
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:

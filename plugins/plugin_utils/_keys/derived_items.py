@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+import re
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
@@ -22,6 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotatio
 _NOT_INHERITED = ("regenerate", "certificate", "certificates")
 #: The options of a key that also apply to its old keys.
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
+#: The options that protect a key, and therefore its recovered successor and predecessors too.
+_PROTECTING = ("passphrase", "pin", "mode", "owner", "group")
+#: The end of a successor's or predecessor's path, or of its label in a PKCS#11 URI.
+_ROTATION_SUFFIX = re.compile(r"[.](next|[0-9a-f]{16})(?=$|[;?])")
 
 
 def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
@@ -47,6 +53,29 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
     if certificate:
         successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
     return successor
+
+
+def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the options for recovering a key to a location; ``items`` has the host's items by key reference.
+
+    A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
+    """
+    if location in items:
+        return items[location]
+    base, suffix_count = _ROTATION_SUFFIX.subn("", location)
+    if not suffix_count:
+        return {}
+    item = items.get(base) or _find_by_base_path(base, items.values())
+    return {name: item[name] for name in _PROTECTING if name in item}
+
+
+def _find_by_base_path(path: str, items: Iterable[Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the item whose key has this base path if the path's directory is its ``rotation_dir``, or no options."""
+    for item in items:
+        files = RotationPaths(key=item["key"], certificate=None, request=None, rotation_dir=os.path.dirname(path))
+        if build_base_path(files, "key") == path:
+            return item
+    return {}
 
 
 def build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:

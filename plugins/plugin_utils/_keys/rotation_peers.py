@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
@@ -64,7 +65,7 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
     if unknown:
         raise OptionError(
             f"keyops_rotate_key_ids: neither a host of this play nor the vault has the key {', '.join(unknown)}. "
-            "Correct the ID."
+            f"{offer('Correct the ID, or make sure that the run reaches the host of that key', 'correct')}."
         )
 
 

@@ -49,18 +49,21 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
-        files = _describe_uncertified(key)
-        remedy = offer(
-            "Get a valid certificate and run again",
-            "certify",
-            request=files["request"],
-            certificate=files["certificate"],
-        )
+        remedy = _offer_certification("Get a valid certificate and run again", key)
         state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
-        state.show(escape_controls(f"{state.host}: the successor of {key.key} waits: {row['problem']}"))
+        remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
+        instruction = escape_controls(f"{state.host}: the successor of {key.key} waits: {row['problem']}. {remedy}")
+        state.instructions.append(instruction)
+        state.show(instruction)
+
+
+def _offer_certification(text: str, key: PlannedKey) -> str:
+    """Return the remedy for a successor that needs a certificate from the operator."""
+    files = _describe_uncertified(key)
+    return offer(text, "certify", request=files["request"], certificate=files["certificate"])
 
 
 def _describe_uncertified(key: PlannedKey) -> UncertifiedKey:
@@ -133,6 +136,8 @@ def build_result(state: RotationState) -> TaskResult:
         "removed": progress.removed,
     }
 
+    if state.instructions:
+        result["instructions"] = state.instructions
     errors = progress.list_errors()
     needs_role = progress.requests.resumes or bool(progress.requests.served)
     if needs_role and state.params["previous"] is None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import yaml
 from cryptography import x509
 
-from simulation import services
+from simulation import pki, services
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
@@ -27,9 +27,9 @@ def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
     """Return the host and name of the item that declares the key at this path, its successor or a predecessor."""
     for host in simulation.world.hosts:
         for name, item in host.items.items():
-            rotated = f"{item.get('rotation_dir', host.keys_dir)}/"
-            is_rotated = path.startswith(rotated) and Path(path).name.startswith(f"{Path(item['key']).name}.")
-            if path == item["key"] or is_rotated:
+            key = Path(item["key"])
+            base = f"{item['rotation_dir']}/{key.parent.name}_{key.name}" if "rotation_dir" in item else key
+            if path == item["key"] or path.startswith(f"{base}."):
                 return host, name
     return None
 
@@ -157,6 +157,14 @@ def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         if is_only_copy and not _may_destroy(simulation, key):
             return
     Path(remedy["path"]).unlink(missing_ok=True)
+
+
+@action
+def update_chain(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Replace what follows the first certificate in a file with the CA's current certificate."""
+    path = Path(remedy["path"])
+    own, end, _chain = path.read_bytes().partition(b"-----END CERTIFICATE-----\n")
+    path.write_bytes(own + end + simulation.world.authority.certificate.public_bytes(pki.PEM))
 
 
 @action

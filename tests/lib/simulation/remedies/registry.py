@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from simulation.checks.transition import require
 from simulation.player.runs import Outcome, Run
@@ -45,8 +46,10 @@ def run_and_follow(simulation: Simulation, run: Run) -> bool:
     The run is not repeated here: as long as it is needed, the first failure asks for it again.
     """
     outcome = simulation.run(run)
-    waiting = simulation.notes.setdefault("failed remedies", [])
-    if not outcome.succeeded and not waiting:
+    waiting = simulation.notes.setdefault("runs for remedies", [])
+    if outcome.succeeded:
+        outcome = replace(outcome, remedies=[remedy for remedy in outcome.remedies if remedy["action"] == "certify"])
+    if not waiting:
         waiting.append(run)
         follow(simulation, run, outcome)
         waiting.clear()

@@ -128,3 +128,16 @@ def test_an_agent_s_keys_are_opened_by_what_protects_them() -> None:
         agent_keys(purposes, "Zoe", "/a", {**secrets, "passphrase": None})
     with pytest.raises(AnsibleFilterError):
         agent_keys(purposes, "Zoe", "/a", {**secrets, "pin": None})
+
+
+@pytest.mark.parametrize(
+    "location", ["/keys/mail.key.next", "/keys/mail.key.0123456789abcdef", "/old/keys_mail.key.next"]
+)
+def test_a_recovered_successor_or_predecessor_is_protected_like_its_key(location: str) -> None:
+    protection = {"passphrase": "secret", "mode": "0640", "group": "mail"}
+    keys = [{"key": "/keys/mail.key", "certificate": "/keys/mail.pem", **protection}]
+    rows = [{"key_id": "a", "requested_place": location}, {"key_id": "b", "requested_place": "/keys/other.key.next"}]
+    assert recovery_places(rows, keys, "host") == [
+        {"key_id": "a", "key": location, **protection},
+        {"key_id": "b", "key": "/keys/other.key.next"},
+    ]
