@@ -41,8 +41,9 @@ def follow(simulation: Simulation, failed: Run, outcome: Outcome) -> None:
 
 
 def run_and_follow(simulation: Simulation, run: Run) -> bool:
-    """Run a playbook for a remedy, and return whether it has succeeded. If not, follow its own remedies.
+    """Run a playbook for a remedy, and return whether it has succeeded. Follow its own remedies too.
 
+    After a success, that is only a request for a certificate, without which the rotation stays unfinished.
     The run is not repeated here: as long as it is needed, the first failure asks for it again.
     """
     outcome = simulation.run(run)
