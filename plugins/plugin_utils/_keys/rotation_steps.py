@@ -89,6 +89,8 @@ def finish(state: RotationState, modules: Modules) -> bool:
         if row["changed"]:
             progress.outcome = "rotated"
             progress.key_id = row["key_id"]
+            # A successor that an earlier run has generated may itself be due by now.
+            progress.is_replaced &= row["key_id"] in state.progress.fresh_key_ids
     return True
 
 

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 
 from simulation.checks.transition import Transition, require
@@ -17,8 +16,6 @@ _WITH_REPORT = ("agents", "status", "audit")
 
 def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
     """Require a remedy whose text is in the message. An unreachable host is Ansible's own failure."""
-    if os.environ.get("NO7"):
-        return
     for failure in step.outcome.failures:
         if failure.get("unreachable"):
             continue

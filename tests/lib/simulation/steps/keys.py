@@ -127,7 +127,9 @@ def certify_for_signing(simulation: Simulation, choices: Choices) -> None:
     playbook = choices.one("then", ["archive", "audit", "provision"])
     certificate = simulation.world.authority.issue("web.example.com", copy.key.private_key.public_key(), signs=True)
     Path(copy.path).with_name(f"web-{copy.key.name}.crt").write_bytes(certificate)
-    simulation.run(Run(playbook, {"keyops_audit_trust_anchors": [str(simulation.world.authority.certificate_path)]}))
+    simulation.run(
+        Run(playbook, {"keyops_audit_trust_anchors": [simulation.world.authority.certificate_path.read_text()]})
+    )
 
 
 @step("outside", weight=2)

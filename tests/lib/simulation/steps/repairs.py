@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-import os
-
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Run
@@ -33,13 +31,11 @@ def follow_remedies(simulation: Simulation, _choices: Choices) -> None:
 @step("start", weight=0)
 def repair(simulation: Simulation, _choices: Choices) -> None:
     """End all faults, and then only follow remedies until all runs succeed. Every history ends with this."""
-    if os.environ.get("NO7") == "1":
-        return
     events.remove_faults(simulation)
-    for _round in range(_MAX_ROUNDS):
+    for number in range(_MAX_ROUNDS):
         failures = []
         for run in (*simulation.unfinished.values(), *_ROUTINE):
-            if run.playbook in ("status", "audit") and failures and _round % 3 != 2:
+            if run.playbook in ("status", "audit") and failures and number % 3 != 2:
                 continue  # they are slow, and mostly repeat what the others have said
             outcome = simulation.run(run)
             if not outcome.succeeded:
