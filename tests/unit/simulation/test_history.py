@@ -4,9 +4,14 @@
 
 """Histories can be reproduced, and one that breaks a promise is shrunk."""
 
+import ast
+import re
+
 import pytest
 from simulation import history
 from simulation.choices import Choices, Command, NotApplicable
+from simulation.player.templating import COLLECTION
+from simulation.remedies import HANDLERS
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import issuer_upkeep
 
@@ -38,3 +43,18 @@ def test_a_choice_that_no_longer_exists_makes_a_step_inapplicable():
     assert not choices.flag("repeat", probability=1)
     with pytest.raises(NotApplicable):
         choices.one("host", ["host2"])
+
+
+def test_the_manual_has_every_action_that_the_product_offers_and_the_operator_can_follow_it():
+    offered = set()
+    for path in (COLLECTION / "plugins").rglob("*.py"):
+        source = path.read_text()
+        for node in ast.walk(ast.parse(source)) if "offer(" in source else ():
+            is_offer = isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] == "offer"
+            if is_offer and len(node.args) == 2 and isinstance(node.args[1], ast.Constant):
+                offered.add(node.args[1].value)
+    section = (COLLECTION / "docs/reference/errors.md").read_text().split("\n## ")[1]
+    first_cells = " ".join(line.split("|")[1] for line in section.splitlines() if line.startswith("| `"))
+
+    assert offered and offered <= HANDLERS.keys()
+    assert set(re.findall(r"\w+", first_cells)) == {"action", *HANDLERS}

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from simulation.player.runs import Run
 from simulation.remedies import incidents, people
-from simulation.remedies.registry import action, run_and_follow
+from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, retention
 
@@ -35,6 +35,7 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
         _merge_newer_vault(simulation)
     elif other.playbook == "decide":
         retention.carry_out(simulation, people.find_decision(simulation, remedy["keyops_decision_id"]), Manner())
+        follow(simulation, other, simulation.last.outcome)
     elif other.playbook == "retire_host" and incidents.is_being_retired(simulation, remedy["keyops_host"]):
         if failed.playbook == "archive":  # nothing else is needed on a host before its retirement can end
             simulation.run(other)
