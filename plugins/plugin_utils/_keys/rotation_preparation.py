@@ -12,7 +12,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    IssuerRefused,
+    KeyopsError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
@@ -41,6 +45,8 @@ def prepare(state: RotationState, modules: Modules) -> None:
         elif key.key not in state.prepared:
             lists[key.key] = rotation_steps.build_lists(state, key)
     _check_before_spending(state, modules, lists)
+    if state.check_mode:
+        _predict_missing_certificates(state, lists)
     keys = state.list_open(lists)
     if not keys:
         return
@@ -105,6 +111,18 @@ def _check_before_spending(state: RotationState, modules: Modules, lists: Mappin
     if certify_tasks:
         keys = [key for key in lists if state.needs_own_tasks(key)]
         _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
+
+
+def _predict_missing_certificates(state: RotationState, keys: Collection[str]) -> None:
+    """Stop the keys that cannot wait, although only the operator can get a certificate for their successors."""
+    if state.params["certify_tasks"]:
+        return
+    for key in state.list_open(keys):
+        plan = state.planned[key].plan
+        if plan.step is NextStep.PREPARE and plan.is_urgent and state.needs_own_tasks(key):
+            remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
+            message = f"The old key would stay in use, although {plan.describe_reasons()}, because it has no issuer"
+            state.progress.fail(key, CertificateRefused(f"{message}. {remedy}"))
 
 
 def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:

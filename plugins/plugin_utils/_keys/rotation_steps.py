@@ -89,9 +89,17 @@ def finish(state: RotationState, modules: Modules) -> bool:
         if row["changed"]:
             progress.outcome = "rotated"
             progress.key_id = row["key_id"]
-            # A successor that an earlier run has generated may itself be due by now.
-            progress.is_replaced &= row["key_id"] in state.progress.fresh_key_ids
+            if row["key_id"] not in state.progress.fresh_key_ids:
+                _allow_another_successor(state, row["key"])
     return True
+
+
+def _allow_another_successor(state: RotationState, key: str) -> None:
+    """Let the run start over for a key whose successor came from an earlier run, and may itself be due by now."""
+    progress = state.progress.of(key)
+    progress.is_replaced = False
+    progress.asked = None
+    state.prepared.discard(key)
 
 
 def _run_rotation(state: RotationState, modules: Modules, keys: Sequence[str], goal: str) -> list[key_rotation.Row]:

@@ -354,9 +354,10 @@ def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryA
     staying_names = {agent.name for agent in old_agents if desired.has_member(agent)}
     for declared in declared_names:
         if declared in staying_names or declared_names.count(declared) > 1:
+            remedy = offer("or null for none", "remove_successor", agent=str(declared))
             raise RecoveryGroupError(
                 f"recovery_groups: group {desired.group.name!r}: successors: {declared!r} would have two shares; "
-                f"give each departing agent a different successor from {', '.join(sorted(joining))}"
+                f"give each departing agent a different successor from {', '.join(sorted(joining))}, {remedy}"
             )
 
     pairing = {}

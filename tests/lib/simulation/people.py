@@ -137,7 +137,7 @@ class Office:
     def list_waiting_letters(self) -> list[tuple[Agent, Path]]:
         """Return the letters in the officer's outbox whose addressees can answer."""
         waiting = []
-        for path in sorted(self.outbox.glob("*")):
+        for path in sorted(self.outbox.glob("[a-z]*")):
             agent = self.agents[path.name.split("-")[0]]
             if agent.has_keys:
                 waiting.append((agent, path))

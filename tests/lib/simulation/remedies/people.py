@@ -94,6 +94,15 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def remove_successor(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Give no successor to the agents whom this one was to succeed."""
+    office = simulation.world.office
+    office.successors = {
+        name: successor for name, successor in office.successors.items() if successor != remedy["agent"]
+    }
+
+
+@action
 def request_decision(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Have the agents decide anew about the keys of the failed run, or else about the frozen keys."""
     if failed.playbook != "decide":
