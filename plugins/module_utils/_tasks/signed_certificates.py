@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
     from cryptography import x509
@@ -142,9 +143,10 @@ def _prepare_certificates(
             key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions)
             compromise_time = revocations.find_compromise_time(key_id)
             if compromise_time is not None:
+                remedy = offer("replace the key", "replace_key", key_id=key_id)
                 raise IssuerRefused(
                     f"the key {key_id[:16]}... was revoked as compromised at {compromise_time}, and is "
-                    "never certified again; replace the key"
+                    f"never certified again; {remedy}"
                 )
             builders[index] = builder
         except IssuerRefused as error:

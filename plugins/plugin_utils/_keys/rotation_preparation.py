@@ -45,8 +45,6 @@ def prepare(state: RotationState, modules: Modules) -> None:
         elif key.key not in state.prepared:
             lists[key.key] = rotation_steps.build_lists(state, key)
     _check_before_spending(state, modules, lists)
-    if state.check_mode:
-        _predict_missing_certificates(state, lists)
     keys = state.list_open(lists)
     if not keys:
         return
@@ -69,6 +67,17 @@ def prepare(state: RotationState, modules: Modules) -> None:
     # If an old key is refused, its successor is the remedy.
     rotation_steps.archive(state, modules, old_items, skips_refused=True)
     state.end_step(keys)
+
+
+def predict_missing_certificates(state: RotationState) -> None:
+    """In check mode, stop the keys that cannot wait although only the operator can certify their successors."""
+    if not state.check_mode or state.params["certify_tasks"]:
+        return
+    for key in state.select(NextStep.PREPARE, NextStep.DISCARD):
+        if key.plan.is_urgent and state.needs_own_tasks(key.key):
+            remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
+            message = f"The old key would stay in use, although {key.plan.describe_reasons()}, because it has no issuer"
+            state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
 
 
 def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
@@ -111,18 +120,6 @@ def _check_before_spending(state: RotationState, modules: Modules, lists: Mappin
     if certify_tasks:
         keys = [key for key in lists if state.needs_own_tasks(key)]
         _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
-
-
-def _predict_missing_certificates(state: RotationState, keys: Collection[str]) -> None:
-    """Stop the keys that cannot wait, although only the operator can get a certificate for their successors."""
-    if state.params["certify_tasks"]:
-        return
-    for key in state.list_open(keys):
-        plan = state.planned[key].plan
-        if plan.step is NextStep.PREPARE and plan.is_urgent and state.needs_own_tasks(key):
-            remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
-            message = f"The old key would stay in use, although {plan.describe_reasons()}, because it has no issuer"
-            state.progress.fail(key, CertificateRefused(f"{message}. {remedy}"))
 
 
 def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:

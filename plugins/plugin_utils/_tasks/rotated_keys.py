@@ -147,6 +147,7 @@ def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False)
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.finish(state, modules)  # 2
+    rotation_preparation.predict_missing_certificates(state)
     rotation_steps.discard(state, modules)  # 3
     rotation_preparation.prepare(state, modules)  # 4
     rotation_steps.switch(state, modules)  # 5
