@@ -31,7 +31,7 @@ def offer(text: str, action: str, **details: str) -> str:
 
 
 def attach(result: Mapping[str, object]) -> dict[str, object]:
-    """Return a result with the member ``remedies`` added if it contains the text of any, in the order of their texts."""
+    """Return a result with ``remedies`` added if it contains the text of any, in the order of their texts."""
     if not _offers:
         return dict(result)
 
