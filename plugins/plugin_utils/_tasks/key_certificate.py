@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -208,9 +209,9 @@ def _check_foreign_certificate(task: ControllerTask[protocol.Options], plan: Cer
     if task.vault is None or not item["key"] or key_bundles.is_requested(item):
         return [f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"]
     if not host_claims.was_at_location(task.vault, task.host, other.facts.key_id, item["key"]):
-        raise KeyExists(
-            f"it is {description}, so it is kept. Correct key or certificate, or remove the file to get a new one"
-        )
+        correct = offer("Correct key or certificate", "correct")
+        remove = offer("remove the file to get a new one", "remove_file", path=item["certificate"])
+        raise KeyExists(f"it is {description}, so it is kept. {correct}, or {remove}")
     return []
 
 
