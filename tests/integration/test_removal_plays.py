@@ -156,7 +156,7 @@ def test_retire_host_has_the_stages_in_the_order_that_the_unit_tests_follow():
             stages.append("revoke")
         elif "__keyops_stage" in task.get("vars", {}):
             stages.append(task["vars"]["__keyops_stage"])
-    assert stages == ["check", "predict", "revoke", "record", "remove", "finish"]
+    assert stages == ["check", "predict", "record", "revoke", "record", "remove", "finish"]
 
 
 def _read_serial(certificate: Path) -> str:

@@ -38,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 #: The steps of the playbook retire_host.
-STAGES = ("check", "revoke", "record", "remove", "finish")
+STAGES = ("check", "begin", "revoke", "record", "remove", "finish")
 PASSWORD = "a long password for a test"
 
 
@@ -240,7 +240,7 @@ class Site:
         """Decommission the test host as the playbook retire_host does, and return the last result of host_retirement.
 
         Args:
-            until: The last stage to run: ``check``, ``revoke``, ``record``, ``remove`` or ``finish``.
+            until: The last of ``STAGES`` to run.
             is_gone: Whether the host no longer exists, so that it is not searched for keys.
         """
         stages = STAGES[: STAGES.index(until) + 1]
@@ -253,6 +253,8 @@ class Site:
         removed = retired_keys(result["results"], self.keys + key_options(self.keys, "key_rotation"))
         if removed:
             self.host.run("private_key", check_mode=True, keys=removed, recovery_groups=groups)
+        if "begin" in stages:
+            result = self.host.run("host_retirement", record=True, **options)
         if "revoke" in stages:
             options["revoked"] = [self._revoke(text) for text in result["to_revoke"]]
         if "record" in stages:
