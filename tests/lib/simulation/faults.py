@@ -57,7 +57,11 @@ class Fault:
         if self.kind == "typo":
             self.has_struck = True
             return play(*_mistype(self.detail, world, site, run))
-        return getattr(self, f"_play_with_{self.kind}")(play, site, run)
+        if self.kind == "kill":
+            return self._play_with_kill(play, site, run)
+        if self.kind == "full_disk":
+            return self._play_with_full_disk(play, site, run)
+        return self._play_with_second_run(play, site, run)
 
     def _play_with_kill(self, play: Play, site: Site, run: Run) -> Outcome:
         """Run in a forked process, which exits right after a durable write without cleaning up."""
