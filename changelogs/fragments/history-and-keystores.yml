@@ -1,8 +1,8 @@
 ---
 minor_changes:
   - >-
-    key_archive, provisioned_keys - ``keystores`` gives the passphrases of PKCS#12 keystores in the keys' directories. Their certificates count as
-    usage evidence.
+    key_archive, provisioned_keys - ``other_keys`` names the host's other keys, and the passphrases of its PKCS#12 keystores. The certificates in
+    their directories count as usage evidence, so the roles refuse a copy of a signing key that the same host declares.
   - >-
     archive_status - the controller keeps an index of the event log, so the status reads only new events and those that it reports on.
   - >-

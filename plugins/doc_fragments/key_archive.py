@@ -71,28 +71,32 @@ options:
     type: bool
     default: false
     version_added: 1.1.0
-  keystores:
+  other_keys:
     description:
-      - PKCS#12 keystores in the directories of the keys, such as that of a Java service. They are not archived.
-      - Encrypted certificates in a key's directory prevent its archiving, because one of them might let it sign. These
-        keystores are decrypted instead, and their certificates count as usage evidence.
-      - An item whose file is missing, or is not a PKCS#12 file, has no effect.
+      - The host's other keys, such as those for TLS. They are not archived.
+      - The certificates and CSRs in their directories count as usage evidence, so a copy of a signing key is refused.
+      - Encrypted certificates in a key's directory prevent its archiving, because one of them might let it sign. A
+        PKCS#12 keystore that is listed here with its passphrase is decrypted instead.
+      - A missing file or directory has no effect.
     type: list
     elements: dict
     default: []
     version_added: 1.1.0
     suboptions:
       key:
-        description: Absolute path of the keystore.
+        description: Absolute path of the key or keystore.
         type: str
         required: true
+      certificate:
+        description: Absolute path of the key's certificate.
+        type: path
       passphrase:
         description: >-
           Passphrase of the keystore, and of the files whose names add a suffix to its name, such as its successor and
           its predecessors.
         type: str
       rotation_dir:
-        description: The directory in which rotation keeps the successor and the predecessors of the keystore.
+        description: The directory in which rotation keeps the successor and the predecessors of the key.
         type: path
   key_owner:
     description: >-

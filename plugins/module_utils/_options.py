@@ -266,12 +266,12 @@ NEW_KEYS: ArgumentSpec = {
 _ARCHIVE_SETTINGS: ArgumentSpec = {
     "key_owner": {"type": "str", "required": True, "no_log": False},
     "predecessors": {"type": "bool", "default": False},
-    "keystores": {
+    "other_keys": {
         "type": "list",
         "elements": "dict",
         "default": [],
         "no_log": False,
-        "options": {**EXISTING_KEY, "rotation_dir": {"type": "path"}},
+        "options": {**EXISTING_KEY, "certificate": {"type": "path"}, "rotation_dir": {"type": "path"}},
     },
     "search": {"type": "list", "elements": "path", "default": []},
     "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},

@@ -399,7 +399,7 @@ def test_the_private_numbers_are_not_in_the_memory_of_the_module(scene, host):
         "recovery_groups": scene.groups(),
         "minimum_threshold": 2,
         "key_owner": "mail1",
-        "keystores": [],
+        "other_keys": [],
         "search": [],
         "authorized_keys": [],
         "state_dir": str(host.machine.folder / "state"),

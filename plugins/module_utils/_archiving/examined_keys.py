@@ -133,8 +133,19 @@ def _gather_evidence(
     _require_absolute_paths("authorized_keys", params["authorized_keys"])
     ssh_paths = SshPaths(extra=tuple(params["authorized_keys"]))
     state_dir = _receipts.choose_state_dir(params["state_dir"])
-    passphrases = KeystorePassphrases([*params["keys"], *params["keystores"]])
-    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings, passphrases.find)
+    passphrases = KeystorePassphrases([*params["keys"], *params["other_keys"]])
+    others = _list_other_directories(params)
+    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings, passphrases.find, others)
+
+
+def _list_other_directories(params: Options) -> set[str]:
+    """Return the real paths of the existing directories with the files of ``other_keys``."""
+    paths = set()
+    for item in params["other_keys"]:
+        paths.add(os.path.dirname(item["key"]))
+        paths.add(os.path.dirname(item["certificate"] or ""))
+        paths.add(item["rotation_dir"] or "")
+    return {os.path.realpath(path) for path in paths if os.path.isabs(path) and os.path.isdir(path)}
 
 
 def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:

@@ -12,13 +12,13 @@ import os
 from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, KeystoreItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, OtherKeyItem
 
 
 class KeystorePassphrases:
     """The passphrases of a task's key files and keystores. They are indexed at the first look-up, which is rare."""
 
-    def __init__(self, items: Iterable[KeyItem | KeystoreItem]) -> None:
+    def __init__(self, items: Iterable[KeyItem | OtherKeyItem]) -> None:
         self._items = [item for item in items if item["passphrase"] and os.path.isabs(item["key"])]
         self._by_path: dict[str, list[str]] = {}
 
@@ -43,7 +43,7 @@ class KeystorePassphrases:
                 self._by_path.setdefault(path, []).append(str(item["passphrase"]))
 
 
-def _list_base_paths(item: KeyItem | KeystoreItem) -> set[str]:
+def _list_base_paths(item: KeyItem | OtherKeyItem) -> set[str]:
     """Return the paths, with resolved directories, of an item's file, its link target and its ``rotation_dir`` name."""
     # Imported here: few key directories have an encrypted PKCS#12 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files

@@ -30,9 +30,10 @@ class KeyItem(ExistingKeyItem):
     rotation_dir: str | None
 
 
-class KeystoreItem(ExistingKeyItem):
-    """An item of ``keystores``."""
+class OtherKeyItem(ExistingKeyItem):
+    """An item of ``other_keys``."""
 
+    certificate: str | None
     rotation_dir: str | None
 
 
@@ -42,7 +43,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     keys: list[KeyItem]
     key_owner: str
     predecessors: bool
-    keystores: list[KeystoreItem]
+    other_keys: list[OtherKeyItem]
     search: list[str]
     authorized_keys: list[str]
     on_refusal: str

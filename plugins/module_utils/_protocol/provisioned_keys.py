@@ -35,7 +35,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     serve: list[key_services.KeyItem]
     key_owner: str
     predecessors: bool
-    keystores: list[key_archive.KeystoreItem]
+    other_keys: list[key_archive.OtherKeyItem]
     search: list[str]
     authorized_keys: list[str]
     on_refusal: str

@@ -41,7 +41,7 @@ _MAX_PROBLEMS = 100
 #: The total time for trying well-known passphrases, since a file's author chooses the cost of an attempt.
 _MAX_SECONDS = 20
 _ENCRYPTED_PKCS12_REMEDY = (
-    "List it with its passphrase in keyops_keys (for the module, in keystores), re-export it with unencrypted "
+    "List it with its passphrase in keyops_keys (for the module, in other_keys), re-export it with unencrypted "
     "certificates (openssl pkcs12 -export -certpbe NONE), or move it to another directory."
 )
 _NOT_DECRYPTED_REMEDY = (

@@ -4,8 +4,8 @@
 """Gather the usage evidence on this host, in one pass for all keys of a task.
 
 The sources are: the key itself; this host's receipt; the certificates that the user names; certificates in the key's
-file, in its directory (also that of a symbolic link's target) and in directories that the user adds; and SSH (ssh.py),
-including the ``.pub`` files in the key's directory and that directory's name.
+file, in its directory (also that of a symbolic link's target), in those of the host's other keys and in directories
+that the user adds; and SSH (ssh.py), including the ``.pub`` files in the key's directory and that directory's name.
 
 eligibility.py evaluates the evidence. Anything that could not be examined is returned, so that the task can report it.
 """
@@ -15,6 +15,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -86,6 +87,7 @@ def gather(
     ssh_paths: ssh.SshPaths | None = None,
     findings: directory_certificates.Findings | None = None,
     find_passphrases: Callable[[str], Sequence[str]] | None = None,
+    other_directories: Iterable[str] = (),
 ) -> GatheredEvidence:
     """Collect the certificates, CSRs, SSH files and records of earlier archiving that show how each key is used.
 
@@ -96,6 +98,7 @@ def gather(
         ssh_paths: The SSH files to read; None for the defaults.
         findings: The certificates from the caller's own search, which also count.
         find_passphrases: Returns the task's passphrases for the PKCS#12 file at a path.
+        other_directories: The real paths of the directories of the host's other keys.
 
     Raises:
         FileError: A file of ``ssh_paths.extra`` or the state directory cannot be read.
@@ -110,22 +113,23 @@ def gather(
     directories_per_key = [_list_key_directories(subject, real_paths) for subject in subjects]
     directories = list(dict.fromkeys(chain.from_iterable(directories_per_key)))
     unread = [directory for directory in directories if directory not in findings.searched_directories]
-    exported = _read_exported_digests(state_dir, problems)
-    nearby = directory_certificates.search(
-        search,
-        key_directories=unread,
-        exported=exported,
+    search_directories = partial(
+        directory_certificates.search,
         known_pkcs12_digests=findings.opened,
         find_passphrases=find_passphrases,
         public_keys={subject.facts.public_key for subject in subjects},
     )
+    nearby = search_directories(search, unread, _read_exported_digests(state_dir, problems))
+    # A search of its own, so that its files use up none of the first one's limits.
+    remaining = set(other_directories).difference(directories)
+    distant = search_directories((), remaining, _read_exported_digests(state_dir, problems))
 
     ssh_keys = ssh.collect(ssh_paths, directories)
     ssh_directories = {directory for directory in directories if ssh.is_ssh_directory(directory, ssh_paths)}
 
-    by_secret = _group_by_key(nearby.certificates + findings.certificates)
+    by_secret = _group_by_key(nearby.certificates + distant.certificates + findings.certificates)
     obstacles = nearby.unreadable + ssh_keys.unreadable
-    problems += nearby.not_looked_at
+    problems += nearby.not_looked_at + distant.not_looked_at
     problems += ssh_keys.not_looked_at
     receipts = tuple(_read_receipt(state_dir, subject, problems) for subject in subjects)
 

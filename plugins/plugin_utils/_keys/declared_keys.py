@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import declared_keystores
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
@@ -75,7 +75,7 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
             continue
         expanded[name] = select(keys, module, issuer, validated["notifies"], warn)
     if expanded.get("archive"):
-        expanded.setdefault("keystores", declared_keystores.list_keystores(keys))
+        expanded.setdefault("other_keys", key_locations.list_locations(keys))
     return expanded
 
 

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import declared_keystores
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys, derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.declared_keys import Warn
@@ -91,7 +91,7 @@ class RotationItems:
             "recovery_groups": params["recovery_groups"],
             "minimum_threshold": params["minimum_threshold"],
             "on_refusal": params["on_refusal"],
-            "keystores": declared_keystores.list_keystores(params["keys"]),
+            "other_keys": key_locations.list_locations(params["keys"]),
         }
         settings, warnings = validation.read(spec, given)
         for warning in warnings:

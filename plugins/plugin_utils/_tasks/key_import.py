@@ -161,7 +161,7 @@ def _build_archive_task(
         keys=[_build_key_item(key) for key in keys],
         key_owner="",
         predecessors=False,
-        keystores=[],
+        other_keys=[],
         search=[],
         authorized_keys=[],
         on_refusal="skip",

@@ -8,7 +8,7 @@
       keyops.lifecycle.key_archive:
         keys: "{{ __keyops_to_archive }}"
         predecessors: true
-        keystores: "{{ keyops_keys | keyops.lifecycle.declared_keystores }}"
+        other_keys: "{{ keyops_keys | keyops.lifecycle.key_locations }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"

@@ -12,7 +12,7 @@ import pytest
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.declared_keystores import list_keystores
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations
 
 PASSPHRASE = "the keystore's own"
 OLD = ".0123456789abcdef"
@@ -39,7 +39,7 @@ def write_keystore(scene: story.Scene, path: Path, more: bytes = b"") -> None:
 
 
 def archive(scene: story.Scene, host: story.Machine, *declared: dict) -> dict:
-    result = scene.archive(host, keystores=list_keystores(declared))
+    result = scene.archive(host, other_keys=list_locations(declared))
     assert PASSPHRASE not in json.dumps(result)
     return result
 
@@ -109,3 +109,20 @@ def test_a_truncated_old_certificate_is_still_refused(scene: story.Scene, host: 
     lines = (scene.agents[0].folder / "signing.pem").read_bytes().splitlines(keepends=True)
     (host.folder / f"mail.pem{OLD}").write_bytes(b"".join([*lines[:3], lines[-1]]))
     assert archive(scene, host)["error_class"] == "EvidenceNotReadable"
+
+
+@pytest.mark.parametrize("option", ["key", "certificate"])
+def test_a_copy_of_a_declared_signing_key_is_refused(scene: story.Scene, host: story.Machine, option: str) -> None:
+    directory = scene.folder / "tls"
+    directory.mkdir()
+    (directory / "www.pem").write_bytes(certify_for_signing(host.folder / "mail.key"))
+    declared = {"key": str(scene.folder / "missing/www.key"), "usage": "authentication", option: f"{directory}/www"}
+
+    assert archive(scene, host, declared)["error_class"] == "SigningCertificateRefused"
+
+
+def test_each_directory_of_signing_keys_is_listed_once() -> None:
+    declared = [{"key": f"/etc/tls/{number}.key", "usage": "authentication"} for number in range(3)]
+    declared.append({"key": "/etc/mail/mail.key", "usage": "key_transport"})
+
+    assert list_locations(declared) == [{"key": "/etc/tls/0.key"}]

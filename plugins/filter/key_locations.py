@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""List the declared keys that may be keystores, for key_archive."""
+"""List where the declared keys are, for key_archive."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-name: declared_keystores
-short_description: List the declared keys that may be keystores, for key_archive
+name: key_locations
+short_description: List where the declared keys are, for key_archive
 version_added: 1.1.0
 description:
+  - Returns the paths of the keys that may sign, so that a copy of one of them is not archived.
   - Returns the path and passphrase of each key that has a passphrase, so that a keystore among them does not prevent
     archiving the keys next to it.
 author: keyops.lifecycle maintainers (@keyops)
@@ -26,7 +27,7 @@ EXAMPLES = r"""
 - name: Archive the nonsigning keys
   keyops.lifecycle.key_archive:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') }}"
-    keystores: "{{ keyops_keys | keyops.lifecycle.declared_keystores }}"
+    other_keys: "{{ keyops_keys | keyops.lifecycle.key_locations }}"
     key_owner: mail.example.com
     recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ keyops_vault }}"
@@ -34,18 +35,18 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: The list for the option C(keystores) of M(keyops.lifecycle.key_archive).
+  description: The list for the option C(other_keys) of M(keyops.lifecycle.key_archive).
   type: list
   elements: dict
 """
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.declared_keystores import list_keystores
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations
 
 
 class FilterModule:
     """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"declared_keystores": list_keystores}
+        return {"key_locations": list_locations}

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Derive the option ``other_keys`` of key_archive from a list like ``keyops_keys``."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+
+#: The options that an item of ``other_keys`` has in common with a declared key.
+_OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")
+
+
+def list_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Return an item of ``other_keys`` for each key with a passphrase, and for each directory of keys that may sign.
+
+    The module validates the values. Only the content of a file shows whether it is a keystore, so the host decides
+    that. Keys that are to be absent are included, since their files may still exist.
+    """
+    locations = []
+    seen = set()
+    for item in keys:
+        if not item.get("key"):
+            continue
+        directories = _describe_directories(item)
+        adds_directory = str(item.get("usage")) not in NONSIGNING and directories not in seen
+        if adds_directory or item.get("passphrase"):
+            seen.add(directories)
+            locations.append({name: item[name] for name in _OPTIONS if item.get(name)})
+    return locations
+
+
+def _describe_directories(item: Mapping[str, Any]) -> tuple[str, ...]:
+    key_directory = os.path.dirname(str(item["key"]))
+    certificate_directory = os.path.dirname(str(item.get("certificate")))
+    return (key_directory, certificate_directory, str(item.get("rotation_dir")))
