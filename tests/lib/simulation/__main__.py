@@ -37,17 +37,19 @@ def main() -> int:
         result = history.replay(history.parse(arguments.replay.read_text()))
         print(*result.trace, result.detail or "Every promise was kept.", sep="\n")
         return int(result.promise is not None)
-    return _run_histories(arguments)
+    with history.create_directory() as parent:  # a worker that is stopped cannot clean up
+        return _run_histories(arguments, parent)
 
 
-def _run_histories(arguments: argparse.Namespace) -> int:
+def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
     seeds = [soak.SEED, *(f"{soak.SEED}.{number}" for number in range(1, arguments.histories))]
     counts: Counter[str] = Counter()
     failures = 0
     gc.freeze()
     gc.set_threshold(100_000, 50, 100)
+    draw = functools.partial(_draw, length=arguments.steps, parent=parent)
     with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
-        for seed, result, seconds in pool.imap_unordered(functools.partial(_draw, length=arguments.steps), seeds):
+        for seed, result, seconds in pool.imap_unordered(draw, seeds):
             counts += result.counts
             print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({seconds:.0f} s)", flush=True)
             if result.promise:
@@ -64,9 +66,9 @@ def _run_histories(arguments: argparse.Namespace) -> int:
     return int(failures > 0)
 
 
-def _draw(seed: str, length: int) -> tuple[str, Result, float]:
+def _draw(seed: str, length: int, parent: Path) -> tuple[str, Result, float]:
     start = time.monotonic()
-    result = history.draw(seed, length)
+    result = history.draw(seed, length, parent)
     return seed, result, time.monotonic() - start
 
 

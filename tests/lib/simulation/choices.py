@@ -68,6 +68,16 @@ class Choices:
             return None
         return self.one(name, options)
 
+    def maybe_number(self, name: str, maximum: int, probability: float) -> int | None:
+        """Choose a number from 1 to ``maximum`` with this probability. Each order of magnitude is equally likely."""
+        if self._chance is None:
+            return self.maybe(name, range(1, maximum + 1), probability)
+        if self._chance.random() >= probability:
+            return None
+        number = int((maximum + 1) ** self._chance.random())
+        self.made[name] = str(number)
+        return number
+
     def flag(self, name: str, probability: float) -> bool:
         """Return True with this probability."""
         return self.maybe(name, ["yes"], probability) is not None

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What can go wrong during one run: a kill, a full disk, a second run, or a typing error."""
+"""What can go wrong during one run: a kill, a full disk, a second run, an outage or a typing error."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import pickle
 import sqlite3
 import tempfile
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from unittest import mock
 
@@ -35,6 +35,7 @@ _DURABLE_WRITES = (
 )
 _KILLED = 9
 TYPOS = ("vault", "key", "name", "service", "host")
+OUTAGES = ("services", "ca")
 
 
 @dataclass
@@ -42,8 +43,8 @@ class Fault:
     """One fault of one run.
 
     Attributes:
-        kind: ``kill``, ``full_disk``, ``second_run`` or ``typo``.
-        detail: The number of the write or host call at which it happens, or one of ``TYPOS``.
+        kind: ``kill``, ``full_disk``, ``second_run``, ``outage`` or ``typo``.
+        detail: The number of the write or host call at which it happens, or one of ``OUTAGES`` or ``TYPOS``.
         has_struck: Whether the run has got that far.
     """
 
@@ -57,6 +58,10 @@ class Fault:
         if self.kind == "typo":
             self.has_struck = True
             return play(*_mistype(self.detail, world, site, run))
+        if self.kind == "outage":
+            self.has_struck = True
+            with _fail_services(world) if self.detail == "services" else _stop_ca(world):
+                return play(world.build_site(), run)
         if self.kind == "kill":
             return self._play_with_kill(play, site, run)
         if self.kind == "full_disk":
@@ -140,7 +145,30 @@ class Fault:
             outcome.failures += other.failures
             outcome.remedies += other.remedies
             outcome.output += other.output
+            outcome.screen += other.screen
         return outcome
+
+
+@contextlib.contextmanager
+def _fail_services(world: World) -> Iterator[None]:
+    """Make every reload and restart fail for a while."""
+    faults = {}
+    for host in world.hosts:
+        for name in host.manager.list_names():
+            faults[host, name] = host.manager.read(name).fault
+            host.set_service_fault(name, "fails")
+    yield
+    for (host, name), fault in faults.items():
+        host.set_service_fault(name, fault)
+
+
+@contextlib.contextmanager
+def _stop_ca(world: World) -> Iterator[None]:
+    """Take the CA out of service for a while."""
+    was_down = world.authority.is_down
+    world.authority.set_down(True, world.is_ca_on_controller)
+    yield
+    world.authority.set_down(was_down, world.is_ca_on_controller)
 
 
 def _mistype(typo: str, world: World, site: Site, run: Run) -> tuple[Site, Run]:

@@ -51,8 +51,8 @@ class Result:
     counts: Counter[str] = field(default_factory=Counter)
 
 
-def draw(seed: str, length: int) -> Result:
-    """Take this many random steps after the first, and then follow the remedies."""
+def draw(seed: str, length: int, parent: Path | None = None) -> Result:
+    """Take this many random steps after the first, and then follow the remedies. The world is in ``parent``."""
     chance = random.Random(seed)
     subjects = sorted({step.subject for step in STEPS.values()})
     chosen = [subject for subject in subjects if chance.random() < _SUBJECT_PROBABILITY]
@@ -65,7 +65,7 @@ def draw(seed: str, length: int) -> Result:
             take_step(simulation, name, Choices(chance), result)
         take_step(simulation, "repair", Choices(chance), result)
 
-    return _simulate(take_steps, playbooks.play, Clock())
+    return _simulate(take_steps, playbooks.play, Clock(), parent)
 
 
 def replay(commands: list[Command], play: Play = playbooks.play, clock: Clock | None = None) -> Result:
@@ -103,20 +103,23 @@ def take_step(simulation: Simulation, name: str, choices: Choices, result: Resul
 
 
 @contextlib.contextmanager
-def create_directory() -> Iterator[Path]:
+def create_directory(parent: Path | str | None = None) -> Iterator[Path]:
     """Provide a temporary directory for a world."""
-    parent = _MEMORY if os.access(_MEMORY, os.W_OK) else None
+    if parent is None and os.access(_MEMORY, os.W_OK):
+        parent = _MEMORY
     with tempfile.TemporaryDirectory(prefix="keyops-simulation-", dir=parent) as name:
         yield Path(name).resolve()
 
 
-def _simulate(take_steps: Callable[[Simulation, Result], None], play: Play, clock: Clock) -> Result:
+def _simulate(
+    take_steps: Callable[[Simulation, Result], None], play: Play, clock: Clock, parent: Path | None = None
+) -> Result:
     result = Result()
 
     def trace(line: str) -> None:
         result.trace.append(f"    {line}")
 
-    with create_directory() as directory, runner.start(directory, clock, play, trace) as simulation:
+    with create_directory(parent) as directory, runner.start(directory, clock, play, trace) as simulation:
         result.counts = simulation.counts
         try:
             take_steps(simulation, result)

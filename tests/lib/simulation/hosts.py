@@ -96,12 +96,24 @@ class Host:
         self.declare(name, item)
         return item
 
+    def copy_key(self, source: Host, name: str) -> None:
+        """Copy a key and its certificate from another host, and declare it."""
+        for option in ("key", "certificate"):
+            shutil.copy(source.items[name][option], self.keys_dir)
+        self.add_item(name)
+
     def declare(self, name: str, item: dict) -> None:
         """Put an item into the inventory, with the service that uses a key of this name."""
         if name in _SERVICES:
             service, action = _SERVICES[name]
             item[action] = [service]
         self.items[name] = item
+
+    def declares_directory_of(self, path: str) -> bool:
+        """Return whether a file is in the directory of a declared key, where the product must look for evidence."""
+        directory = Path(path).parent
+        items = [item for item in self.items.values() if item["usage"] == "authentication" or item["key"] == path]
+        return any(Path(item["key"]).parent == directory for item in items)
 
     def list_present_items(self) -> dict[str, dict]:
         """Return, by name, the items whose keys should exist."""

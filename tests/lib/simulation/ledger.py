@@ -32,6 +32,7 @@ class Key:
         certificates: By serial number, every certificate of the key that was seen.
         has_messages: Whether anything was encrypted to the key.
         is_loss_accepted: Whether a person has explicitly accepted that the key may be lost.
+        is_written_off: Whether a person has asked to write off its archive.
         signs_in_keystore: Whether the key is in a PKCS#12 file together with a certificate for signing.
     """
 
@@ -41,6 +42,7 @@ class Key:
     certificates: dict[int, x509.Certificate] = field(default_factory=dict, repr=False)
     has_messages: bool = False
     is_loss_accepted: bool = False
+    is_written_off: bool = False
     signs_in_keystore: bool = False
 
 
@@ -69,6 +71,9 @@ class Told:
         certificates: The serial numbers of the certificates that were installed during such a run.
         revocations: The serial numbers of the certificates that a run has revoked.
         host_thefts: By the name of each host that was reported as compromised, the IDs of its keys in ``first_users``.
+        stolen: The IDs of the keys for which ``compromise`` has succeeded.
+        signing: The IDs of the keys that were provisioned for TLS, or refused by the archive because they sign.
+        with_owners: The IDs of the keys that people use on their own devices: delivered and imported ones.
     """
 
     holds: dict[str, str] = field(default_factory=dict)
@@ -77,6 +82,9 @@ class Told:
     certificates: set[int] = field(default_factory=set)
     revocations: set[int] = field(default_factory=set)
     host_thefts: dict[str, list[str]] = field(default_factory=dict)
+    stolen: set[str] = field(default_factory=set)
+    signing: set[str] = field(default_factory=set)
+    with_owners: set[str] = field(default_factory=set)
 
 
 @dataclass
@@ -86,6 +94,7 @@ class State:
     Attributes:
         files: By path, the content of every file except the vault and the controllers' own state.
         revoked: The serial numbers on the CA's CRL.
+        issued: The serial numbers of all certificates that were seen until then.
     """
 
     vault: VaultContents
@@ -93,6 +102,7 @@ class State:
     copies: list[Copy]
     crl: x509.CertificateRevocationList | None
     revoked: set[int]
+    issued: set[int]
 
     def find_key(self, path: str) -> Key | None:
         """Return the key in the file at this path."""
@@ -117,6 +127,8 @@ class Ledger:
         keys: By key ID, in the order of creation.
         forgotten_holds: As ``Told.holds``, those that a restored backup lacks, until the rollback is accepted.
         revoked: By serial number, each certificate that was ever on the CRL.
+        recovered_files: The content of each file that a recovery has written.
+        misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
     """
 
     def __init__(self, world: World) -> None:
@@ -125,6 +137,8 @@ class Ledger:
         self.told = Told()
         self.forgotten_holds: dict[str, str] = {}
         self.revoked: dict[int, x509.Certificate] = {}
+        self.recovered_files: set[bytes] = set()
+        self.misdirected_hosts: set[Host] = set()
         self._world = world
         self._parsed: dict[bytes, _FileContent] = {}
 
@@ -153,10 +167,12 @@ class Ledger:
 
         crl = world.authority.read_crl()
         revoked = {entry.serial_number for entry in crl or ()}
+        issued = set()
         for key in self.keys.values():
+            issued.update(key.certificates)
             for serial in revoked.intersection(key.certificates):
                 self.revoked[serial] = key.certificates[serial]
-        return State(VaultContents(world.vault_path), files, copies, crl, revoked)
+        return State(VaultContents(world.vault_path), files, copies, crl, revoked, issued)
 
     def _find_copies(self, host: Host, files: dict[str, bytes]) -> list[Copy]:
         contents = {}

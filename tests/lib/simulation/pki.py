@@ -84,7 +84,7 @@ class Authority:
         """Take the CA out of service, or bring it back."""
         self.is_down = is_down
         if is_down and is_on_controller:
-            self.key_path.unlink()
+            self.key_path.unlink(missing_ok=True)
         elif not self.key_path.exists():
             write_key(self.key_path, self._key)
 

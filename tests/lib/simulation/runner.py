@@ -16,7 +16,7 @@ from pathlib import Path
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
-from simulation import checks, faults
+from simulation import checks, faults, knowledge
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
@@ -48,13 +48,11 @@ class Manner:
     @classmethod
     def choose(cls, choices: Choices) -> Manner:
         """Choose at most one of the faults, or else whether to preview and repeat the run."""
-        options = (
-            ("kill", range(1, 25), 0.12),
-            ("full_disk", range(1, 15), 0.04),
-            ("second_run", range(2, 10), 0.05),
-            ("typo", faults.TYPOS, 0.05),
-        )
-        for kind, details, probability in options:
+        for kind, maximum, probability in (("kill", 140, 0.16), ("full_disk", 60, 0.05), ("second_run", 16, 0.05)):
+            number = choices.maybe_number(kind, maximum, probability)
+            if number:
+                return cls(Fault(kind, number))
+        for kind, details, probability in (("typo", faults.TYPOS, 0.07), ("outage", faults.OUTAGES, 0.1)):
             detail = choices.maybe(kind, details, probability)
             if detail:
                 return cls(Fault(kind, detail))
@@ -70,6 +68,7 @@ class Simulation:
         notes: What the people remember between steps, by subject, such as backups and open decisions.
         unfinished: By subject, each procedure that an operator has begun and must repeat until it succeeds.
         last: The last real run.
+        habit: Whether the operators preview or repeat every run that has no fault.
     """
 
     def __init__(self, directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> None:
@@ -81,6 +80,7 @@ class Simulation:
         self.notes: dict[str, list] = {}
         self.unfinished: dict[str, Run] = {}
         self.last: Transition | None = None
+        self.habit = Manner()
         self.trace = trace
         self._play = play
         self._status_check = StatusCheck(self.world, self.ledger)
@@ -88,12 +88,14 @@ class Simulation:
     def run(self, run: Run, manner: Manner | None = None) -> Outcome:
         """Run a playbook in the given manner, and check all promises after each run that this takes."""
         manner = manner or Manner()
+        is_previewed = manner.is_previewed or (self.habit.is_previewed and not manner.fault)
+        is_repeated = manner.is_repeated or (self.habit.is_repeated and not manner.fault)
         self.settle()
-        predicted = self._run_once(replace(run, check_mode=True), None) if manner.is_previewed else None
+        predicted = self._run_once(replace(run, check_mode=True), None) if is_previewed else None
         real = self._run_once(run, manner.fault)
         if predicted:
             self.counts.update(repetition.check_prediction(predicted, real))
-        if manner.is_repeated and real.outcome.succeeded:
+        if is_repeated and real.outcome.succeeded and repetition.is_repeatable(run):
             self.counts.update(repetition.check_repetition(self._run_once(run, None)))
 
         self.last = real
@@ -136,7 +138,7 @@ class Simulation:
         step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state)
         for check in checks.ALL:
             self.counts.update(check(step))
-        self._record_what_was_told(step)
+        knowledge.record(step)
         return step
 
     def _record_accepted_losses(self) -> None:
@@ -145,19 +147,6 @@ class Simulation:
             paths = tuple(item["key"] for item in host.items.values() if item.get("destroy_unarchived"))
             for copy in self.state.copies:
                 copy.key.is_loss_accepted |= copy.path.startswith(paths)
-
-    def _record_what_was_told(self, step: Transition) -> None:
-        self.ledger.told.revocations.update(step.after.revoked - step.before.revoked)
-        if not step.is_success_of("provision"):
-            return
-        for host in step.list_hosts():
-            for item in host.list_present_items().values():
-                key = step.after.find_key(item["key"])
-                if key:
-                    self.ledger.told.users.add((host.directory, key.key_id))
-                    if all(copy.host is host for copy in step.after.copies if copy.key is key):
-                        self.ledger.told.first_users.setdefault(key.key_id, host.name)
-                    self.ledger.told.certificates.update(self.ledger.list_serials(step.after, item["certificate"]))
 
     def list_declared_keys(self) -> list[Key]:
         """Return the keys that are at the paths of the inventory's items, in the order of their creation."""
@@ -174,12 +163,7 @@ class Simulation:
 
     def list_archived_keys(self) -> list[Key]:
         """Return the keys that have a sealed key in the vault, in the order of their creation."""
-        vault = self.state.vault
-        archived = []
-        for key in self.ledger.keys.values():
-            if any(f"sealed/{record['sealed_key']}" in vault.objects for record in vault.records.get(key.key_id, ())):
-                archived.append(key)
-        return archived
+        return [key for key in self.ledger.keys.values() if self.state.vault.is_archived(key.key_id)]
 
     def read_last_id(self, name: str) -> str:
         """Return the ID that a playbook has last printed, such as ``request_id``, from the controller's ID file."""

@@ -63,6 +63,10 @@ class VaultContents:
         """Return whether the name of any object begins with this text."""
         return any(name.startswith(prefix) for name in self.objects)
 
+    def is_archived(self, key_id: str) -> bool:
+        """Return whether any revision of a key has its sealed key."""
+        return any(f"sealed/{record['sealed_key']}" in self.objects for record in self.records.get(key_id, ()))
+
     def can_open(self, key_id: str, agents: Collection[Agent]) -> bool:
         """Return whether these agents together can decrypt a revision of a key."""
         for record in self.records.get(key_id, ()):

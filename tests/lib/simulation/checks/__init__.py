@@ -14,11 +14,16 @@ from simulation.checks import agents, incidents, messages, remedies, secrets, se
 
 ALL = (
     messages.check_nothing_is_lost,
+    messages.check_archived_before_certified,
+    messages.check_success_means_recoverable,
+    messages.check_mistyped_vault,
     secrets.check_no_signing_key_is_archived,
     secrets.check_later_evidence_raises_the_alarm,
     secrets.check_nothing_leaks,
+    secrets.check_passphrases_are_used,
     serving.check_services_after_rotation,
     incidents.check_compromise,
+    incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,
     incidents.check_retirement,
     agents.check_former_agents,

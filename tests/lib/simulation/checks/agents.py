@@ -21,7 +21,7 @@ def check_former_agents(step: Transition) -> Iterator[str]:
     for key_id in vault.records:
         holders = vault.list_holders(key_id, former)
         if vault.can_open(key_id, former):
-            is_named = any(name in step.outcome.output for name in holders)
+            is_named = any(name in step.outcome.screen for name in holders)
             require(is_named, "5: former agents", f"{sorted(holders)} can recover a key, and the run is silent")
             yield "5: former agents with a quorum are named"
         elif len(holders) >= 2:

@@ -6,25 +6,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from simulation import pki
 from simulation.checks import serving
 from simulation.checks.transition import Transition, require
-from simulation.ledger import Key
+from simulation.hosts import Host
 
 
 def check_compromise(step: Transition) -> Iterator[str]:
     """Require that no service presents a key that was reported as stolen, and that its certificates are revoked."""
     if not step.is_success_of("compromise"):
         return
-    stolen = {key.key_id: key for key in _list_reported_keys(step)}
-    for host in step.world.hosts:
-        if host.is_out_of_service:  # it is never contacted
-            continue
-        for name in serving.list_serving_keys(host):
-            key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
-            require(key_id not in stolen, "4: stolen key", f"the service of {name} on {host.name} still presents it")
+    stolen = {key.key_id: key for key in step.list_reported_keys()}
+    _require_not_presented(step.world.hosts, stolen)
 
     now = step.world.clock.now()
     for key in stolen.values():
@@ -35,10 +30,25 @@ def check_compromise(step: Transition) -> Iterator[str]:
                 yield "4: a stolen key's certificate is revoked"
 
 
-def _list_reported_keys(step: Transition) -> list[Key]:
-    key_ids = list(step.run.variables.get("keyops_compromised_keys", []))
-    key_ids += step.ledger.told.host_thefts.get(step.run.variables.get("keyops_compromised_host"), [])
-    return [step.ledger.keys[key_id] for key_id in key_ids]
+def check_stolen_keys_stay_unused(step: Transition) -> Iterator[str]:
+    """Require that a stolen key gets no new certificate, and that no run succeeds while a service presents it again."""
+    stolen = step.ledger.told.stolen
+    if not stolen or step.is_mistyped:
+        return
+    for key, _certificate in step.list_new_certificates():
+        require(key.key_id not in stolen, "4: certified again", f"{key.name} was stolen, and has a new certificate")
+    if step.is_success_of("provision", "rotate"):
+        _require_not_presented(step.list_hosts(), stolen)
+        yield "4: a stolen key stays out of use"
+
+
+def _require_not_presented(hosts: list[Host], stolen: Collection[str]) -> None:
+    for host in hosts:
+        if host.is_out_of_service:  # it is never contacted
+            continue
+        for name in serving.list_serving_keys(host):
+            key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
+            require(key_id not in stolen, "4: stolen key", f"the service of {name} on {host.name} still presents it")
 
 
 def check_revocations_last(step: Transition) -> Iterator[str]:
@@ -52,7 +62,7 @@ def check_revocations_last(step: Transition) -> Iterator[str]:
 
 
 def check_retirement(step: Transition) -> Iterator[str]:
-    """Require that ``retire_host`` revokes no certificate of a key that another host is known to use."""
+    """Require that ``retire_host`` revokes no certificate of a key that another host or a person is known to use."""
     if step.run.playbook != "retire_host" or step.run.check_mode:
         return
     newly_revoked = step.after.revoked - step.before.revoked
@@ -66,5 +76,9 @@ def check_retirement(step: Transition) -> Iterator[str]:
                 require(is_spared, "4: retirement", f"it has revoked the certificate of {name} on {host.name}")
                 if any(copy.key is key and copy.host is not host for copy in step.before.copies):
                     yield "4: a retirement spares a shared key"
+    for key_id in step.ledger.told.with_owners:
+        key = step.ledger.keys[key_id]
+        require(newly_revoked.isdisjoint(key.certificates), "4: retirement", f"a person still uses {key.name}")
+        yield "4: a retirement spares a person's key"
     if newly_revoked:
         yield "4: a retirement revokes only its own certificates"

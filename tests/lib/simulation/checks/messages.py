@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from simulation import drill
+from simulation import drill, pki
 from simulation.checks.transition import Transition, require
 from simulation.ledger import Key, Ledger, State
 from simulation.people import Agent
@@ -34,6 +34,55 @@ def check_nothing_is_lost(step: Transition) -> Iterator[str]:
             yield "1: a removed key is recoverable"
         elif step.before.vault.objects.keys() - step.after.vault.objects.keys():
             yield "1: a key on no host survives a destruction"
+
+
+def check_archived_before_certified(step: Transition) -> Iterator[str]:
+    """Require that a key is in the vault before anybody can encrypt to it, even if the run is killed."""
+    everyone = step.world.office.agents.values()
+    for key, certificate in step.list_new_certificates():
+        if not pki.allows_signing(certificate) and not key.is_loss_accepted:
+            is_archived = step.after.vault.can_open(key.key_id, everyone) or _is_in_mistyped_vault(step, key, everyone)
+            require(is_archived, "1: certified first", f"{key.name} has a new certificate, and is not archived")
+            yield "1: a key is archived before it is certified"
+
+
+def check_success_means_recoverable(step: Transition) -> Iterator[str]:
+    """Require that today's agents can recover every key for which a successful run vouches."""
+    vault = step.after.vault
+    if step.is_success_of("provision", "archive"):
+        keys = _list_declared_decryption_keys(step)
+    elif step.is_success_of("status", "agents"):
+        keys = [key for key in step.ledger.keys.values() if vault.is_archived(key.key_id) and not key.is_written_off]
+    else:
+        return
+    for key in keys:
+        can_open = vault.can_open(key.key_id, step.world.office.list_current())
+        require(can_open or key.is_loss_accepted, "1: false success", f"today's agents cannot recover {key.name}")
+        yield f"1: a key is recoverable after {step.run.playbook} has succeeded"
+
+
+def _list_declared_decryption_keys(step: Transition) -> Iterator[Key]:
+    for host in step.list_hosts():
+        for item in host.list_present_items().values():
+            key = step.after.find_key(item["key"])
+            if key and item["usage"] == "key_agreement":
+                yield key
+
+
+def check_mistyped_vault(step: Transition) -> Iterator[str]:
+    """Require that a run with a mistyped vault changes no key of a host whose receipts name the right one."""
+    if not step.is_mistyped or step.fault.detail != "vault" or step.run.playbook in ("recover", "restore_host"):
+        return
+    changed = step.list_changed_files()
+    for host in step.world.hosts:
+        receipts = f"{host.disk}/state/receipts/"
+        changes = [path for path in changed if path.startswith((receipts, str(host.keys_dir)))]
+        has_receipt = any(path.startswith(receipts) and path.endswith(".json") for path in step.before.files)
+        if has_receipt and host not in step.ledger.misdirected_hosts:
+            require(not changes, "1: wrong vault", f"the run has changed {changes}")
+            yield "1: a mistyped vault changes no key"
+        elif changes:
+            step.ledger.misdirected_hosts.add(host)
 
 
 def _is_available(key: Key, state: State, agents: Collection[Agent]) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from simulation.checks.transition import Transition, require
+from simulation.player.runs import Run
 
 #: These report what is left instead of failing in check mode, because the steps before have not happened.
 _NEVER_FAIL_IN_CHECK_MODE = ("compromise", "retire_host")
@@ -18,10 +19,8 @@ _REPORTS = ("audit", "status", "adopt", "import_keys")
 
 def _list_changes(step: Transition) -> list[str]:
     """Return the files and vault objects that a run has created, changed or removed."""
-    changes = []
-    for before, after in ((step.before.files, step.after.files), (step.before.vault.objects, step.after.vault.objects)):
-        changes += [name for name in before.keys() | after.keys() if before.get(name) != after.get(name)]
-    return sorted(changes)
+    objects = {name for name, _content in step.before.vault.objects.items() ^ step.after.vault.objects.items()}
+    return step.list_changed_files() + sorted(objects)
 
 
 def _list_lasting_changes(step: Transition) -> list[str]:
@@ -54,6 +53,11 @@ def _is_predictable(real: Transition) -> bool:
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     return not has_service_failed and not has_remote_ca_failed
+
+
+def is_repeatable(run: Run) -> bool:
+    """Return False for the request of a decision, which by design puts a new question to the agents each time."""
+    return run.playbook != "decide" or "keyops_decision_id" in run.variables
 
 
 def check_repetition(repeated: Transition) -> Iterator[str]:

@@ -17,24 +17,26 @@ from simulation.ledger import Key
 
 def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
     """Require that no key was sealed although its host or the vault had evidence that it signs."""
-    signing = {
-        (copy.host.name, copy.key.key_id) for copy in step.before.copies + step.after.copies if copy.shows_signing
-    }
+    signing = set()
+    for copy in step.before.copies + step.after.copies:
+        if copy.shows_signing and copy.host.declares_directory_of(copy.path):
+            signing.add((copy.host.name, copy.key.key_id))
     for key_id, revisions in step.after.vault.records.items():
         for record in revisions:
             sealed_key = f"sealed/{record['sealed_key']}"
             if sealed_key in step.after.vault.objects and sealed_key not in step.before.vault.objects:
                 has_evidence = (record["host"], key_id) in signing or f"signing/{key_id}" in step.before.vault.objects
+                has_evidence |= key_id in step.ledger.told.signing
                 has_evidence |= key_id in step.ledger.keys and step.ledger.keys[key_id].signs_in_keystore
                 require(not has_evidence, "2: signing key", f"{record['place']} of {record['host']} was archived")
                 yield "2: a newly sealed key does not sign"
 
     if step.run.playbook in ("provision", "archive") and not step.run.check_mode:
-        for _key in _list_mislabelled_keys(step):
+        for _key in list_mislabelled_keys(step):
             yield "2: a signing key is offered to the vault"
 
 
-def _list_mislabelled_keys(step: Transition) -> Iterator[tuple[str, Key]]:
+def list_mislabelled_keys(step: Transition) -> Iterator[tuple[str, Key]]:
     """Yield the host and key of each item that is declared for decryption, although there is evidence that it signs."""
     for host in step.list_hosts():
         paths = [item["key"] for item in host.list_present_items().values() if item["usage"] == "key_agreement"]
@@ -50,11 +52,8 @@ def check_later_evidence_raises_the_alarm(step: Transition) -> Iterator[str]:
         return
     # A host that has failed for another reason has not examined its keys.
     other_failures = [failure for failure in step.outcome.failures if "Signing" not in failure.get("error_class", "")]
-    for host, key in _list_mislabelled_keys(step):
-        is_archived = any(
-            f"sealed/{record['sealed_key']}" in step.before.vault.objects
-            for record in step.before.vault.records.get(key.key_id, ())
-        )
+    for host, key in list_mislabelled_keys(step):
+        is_archived = step.before.vault.is_archived(key.key_id)
         if is_archived and not any(failure["host"] == host for failure in other_failures):
             vault = step.after.vault
             has_alarm = vault.has(f"freezes/alarm/{key.key_id}") or vault.has(f"freezes/{key.key_id}/")
@@ -82,6 +81,16 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
                 found = [place for place, content in places.items() if needle in content]
                 require(False, "2: secret", f"{secret} is in {found or 'a new file or the output'}")
     yield "2: no secret in what a run wrote"
+
+
+def check_passphrases_are_used(step: Transition) -> Iterator[str]:
+    """Require that each file that a run writes for a key with a passphrase is encrypted."""
+    changed = step.list_changed_files()
+    for copy in step.after.copies:
+        protected = tuple(item["key"] for item in copy.host.items.values() if "passphrase" in item)
+        if copy.path in changed and copy.path.startswith(protected):
+            require(b"ENCRYPTED PRIVATE KEY" in step.after.files[copy.path], "2: plaintext", copy.path)
+            yield "2: a key with a passphrase is encrypted"
 
 
 @functools.lru_cache(maxsize=1024)

@@ -60,9 +60,9 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
     is_revoked = chain[0].serial_number in step.ledger.revoked and _can_see_revocation(step, chain[0])
     require(not is_revoked, "3: revoked", f"{subject} presents a revoked certificate")
 
-    if len(chain) == 1 and key.key_id in step.after.vault.records:
-        # The archive has no CA certificates, so a recovery restores none (docs/reference/fleet.md, "Recover").
-        chain.append(step.world.authority.certificate)
+    if step.after.files[host.items[name]["certificate"]] in step.ledger.recovered_files:
+        # A recovery restores no chain (docs/reference/fleet.md, "Recover"). Such a key never does a TLS handshake.
+        chain[1:] = [step.world.authority.certificate]
 
     now = step.world.clock.now()
     for certificate, issuer in zip(chain, [*chain[1:], step.world.authority.root]):

@@ -6,11 +6,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
+
+from cryptography import x509
 
 from simulation.faults import Fault
 from simulation.hosts import Host
-from simulation.ledger import Ledger, State
+from simulation.ledger import Key, Ledger, State
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
 
@@ -55,6 +58,23 @@ class Transition:
     def is_current(self, state: State) -> bool:
         """Return whether no file and no vault object has changed since the run."""
         return state.files == self.after.files and state.vault.objects == self.after.vault.objects
+
+    def list_changed_files(self) -> list[str]:
+        """Return the paths of the files that the run has created, changed or removed."""
+        paths = self.before.files.keys() | self.after.files.keys()
+        return sorted(path for path in paths if self.before.files.get(path) != self.after.files.get(path))
+
+    def list_new_certificates(self) -> Iterator[tuple[Key, x509.Certificate]]:
+        """Yield each certificate that first appears on a host during the run, with its key."""
+        for key in self.ledger.keys.values():
+            for serial in key.certificates.keys() - self.before.issued:
+                yield key, key.certificates[serial]
+
+    def list_reported_keys(self) -> list[Key]:
+        """Return the keys that the run reports as stolen."""
+        key_ids = list(self.run.variables.get("keyops_compromised_keys", []))
+        key_ids += self.ledger.told.host_thefts.get(self.run.variables.get("keyops_compromised_host"), [])
+        return [self.ledger.keys[key_id] for key_id in key_ids]
 
     def list_hosts(self) -> list[Host]:
         """Return the hosts within the run's limit."""

@@ -295,6 +295,7 @@ class _Player:
         call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to)
         result = {"changed": False, **modules.run(call)}
         self._output.append(f"{host} {action} {json.dumps(result)}")
+        self._outcome.screen += json.dumps([result.get(name) for name in ("msg", "warnings", "displayed")])
         for remedy in result.get("remedies", ()):
             if {**remedy, "from": host} not in self._outcome.remedies:
                 self._outcome.remedies.append({**remedy, "from": host})

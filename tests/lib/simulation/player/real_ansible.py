@@ -53,7 +53,7 @@ def play(site: Site, run: Run) -> Outcome:
     finally:
         site.inventory.unlink()  # it has passphrases
     output = done.stdout + done.stderr
-    return Outcome(succeeded=done.returncode == 0, changed="\nchanged: " in output, output=output)
+    return Outcome(succeeded=done.returncode == 0, changed="\nchanged: " in output, output=output, screen=output)
 
 
 def _connect_locally(variables: dict) -> dict:

@@ -61,6 +61,7 @@ class Outcome:
         failures: The results of the tasks that have ended the run for a host.
         remedies: The remedies that tasks have returned, each with the task's host in ``from``.
         output: The results of all tasks as text.
+        screen: The part of it that is shown without ``-v``: messages and warnings.
     """
 
     succeeded: bool = True
@@ -69,6 +70,7 @@ class Outcome:
     failures: list[dict] = field(default_factory=list)
     remedies: list[dict] = field(default_factory=list)
     output: str = ""
+    screen: str = ""
 
     @property
     def message(self) -> str:

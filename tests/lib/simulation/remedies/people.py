@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from simulation import drill
+from simulation import drill, services
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
+from simulation.remedies import hosts
 from simulation.remedies.registry import action
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, retention
@@ -63,9 +64,16 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
     for key in keys:
         copy = _find_archivable_copy(simulation, key)
-        name = Path(copy.path).name.partition(".")[0] if copy else None
-        if copy and name not in copy.host.items:
+        if copy is None or hosts.find_item(simulation, copy.path):
+            continue
+        name, _dot, suffixes = Path(copy.path).name.partition(".")
+        if name not in copy.host.items and suffixes.startswith("key"):
             copy.host.add_item(name)
+            continue
+        item = {"key": copy.path, "usage": "key_agreement"}
+        if b"ENCRYPTED" in simulation.state.files[copy.path]:
+            item["passphrase"] = services.PASSPHRASE
+        copy.host.declare(f"stray-{key.name}", item)
 
 
 def _find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:
@@ -90,6 +98,7 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
         can_be_archived = row["obstacle"] != "frozen" and _find_archivable_copy(simulation, key)
         if can_be_archived or simulation.state.vault.can_open(key.key_id, able):
             continue
+        key.is_written_off = True
         simulation.run(Run("agents", {"keyops_write_off": [key.key_id], "keyops_reason": "too many agents are lost"}))
 
 

@@ -75,5 +75,7 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 
 @action
-def correct(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
-    """Do nothing: a typing error lasts for one run."""
+def correct(simulation: Simulation, _remedy: dict, failed: Run) -> None:
+    """Give up retiring a scrapped host under a name that the vault never knew. A typing error lasts for one run."""
+    if failed.variables.get("keyops_host_is_gone"):
+        simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}

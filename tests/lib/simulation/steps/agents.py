@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from simulation.choices import Choices, NotApplicable
+from simulation.people import Agent
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
@@ -29,6 +30,16 @@ def answer_all(simulation: Simulation) -> bool:
     for agent, letter in letters:
         office.answer(agent, letter)
     return bool(letters)
+
+
+def hear_only(simulation: Simulation, agent: Agent) -> None:
+    """Send the letters, and store the replies of the one agent who answers."""
+    office = simulation.world.office
+    simulation.run(Run("agents"))
+    for addressee, letter in office.list_waiting_letters():
+        if addressee is agent:
+            office.answer(agent, letter)
+    simulation.run(Run("agents"))
 
 
 def _choose_rounds(choices: Choices) -> int:

@@ -14,8 +14,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
-from simulation import pki, services
+from simulation import hosts, pki, services
 from simulation.choices import Choices
+from simulation.hosts import Host
+from simulation.ledger import Key
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, inventory
@@ -59,9 +61,12 @@ def import_key(simulation: Simulation, choices: Choices) -> None:
     (host.disk / "list.csv").write_text(f"file,owner,password\nbob.p12,bob,{services.PASSPHRASE}\n")
 
     variables = {"keyops_import_dir": str(directory), "keyops_import_list": str(host.disk / "list.csv")}
+    key.certificates[certificate.serial_number] = certificate
     key.has_messages = not signs
     key.signs_in_keystore = signs
     simulation.run(Run("import_keys", {"keyops_host": host.name, **variables}), manner)
+    if simulation.last.is_success_of("import_keys") and not signs:
+        simulation.ledger.told.with_owners.add(key.key_id)
 
 
 @step("outside", weight=1.5)
@@ -87,31 +92,42 @@ def share_key(simulation: Simulation, choices: Choices) -> None:
     """Copy a key and its certificate to another host, as for a cluster."""
     source, name = inventory.choose_item(simulation, choices)
     paths = [Path(source.items[name][option]) for option in ("key", "certificate")]
-    is_complete = name not in ("alice", "legacy") and all(path.exists() for path in paths)
+    is_complete = name in hosts.KEY_NAMES and all(path.exists() for path in paths)
     targets = [host for host in simulation.world.hosts if is_complete and not any(host.keys_dir.glob(f"{name}.*"))]
     target = choices.one("to", [host for host in targets if name not in host.items])
     provision = inventory.choose_provision(target, choices)
-    for path in paths:
-        shutil.copy(path, target.keys_dir)
-    target.add_item(name)
+    target.copy_key(source, name)
     if provision:
         simulation.run(*provision)
 
 
-@step("signing", weight=1.5)
+@step("signing", weight=2.5)
 def mislabel_key(simulation: Simulation, choices: Choices) -> None:
-    """Declare a copy of a TLS key as a decryption key. The copy has lost its usage, and may lack its certificate."""
-    signing = {copy.key.name: copy for copy in simulation.state.copies if copy.shows_signing}
-    original = choices.one("key", signing)
-    host = choices.one("host", [host for host in simulation.world.hosts if "copy" not in host.items])
-    has_certificate = choices.flag("with_certificate", 0.5)
+    """Declare a copy of a TLS key as a decryption key. The copy has lost its usage, and may lack its certificate.
+
+    The key may come from outside the fleet. An operator who is refused may try again without the certificate.
+    """
+    signing = {copy.key.name: copy.key for copy in simulation.state.copies if copy.shows_signing}
+    is_foreign = choices.flag("foreign", 0.3)
+    key = None if is_foreign else choices.one("key", signing)
+    host = choices.one("host", simulation.world.hosts)
+    has_certificate = is_foreign or choices.flag("with_certificate", 0.5)
+    second_host = choices.maybe("again", simulation.world.hosts, 0.6) if has_certificate else None
     manner = Manner.choose(choices)
 
+    key = key or simulation.ledger.add_key(pki.generate_key())
+    _archive_copy(simulation, key, host, has_certificate, manner)
+    if second_host:
+        _archive_copy(simulation, key, second_host, False, Manner())
+
+
+def _archive_copy(simulation: Simulation, key: Key, host: Host, has_certificate: bool, manner: Manner) -> None:
+    """Vouch for a copy of a signing key, run ``archive``, and remove the copy again."""
     directory = host.disk / "copies"
     directory.mkdir(mode=0o700, exist_ok=True)
-    pki.write_key(directory / "copy.key", original.key.private_key)
+    pki.write_key(directory / "copy.key", key.private_key)
     if has_certificate:
-        certificate = simulation.world.authority.issue("www.example.com", original.key.private_key.public_key(), True)
+        certificate = simulation.world.authority.issue("www.example.com", key.private_key.public_key(), signs=True)
         (directory / "copy.pem").write_bytes(certificate)
     host.declare("copy", {"key": str(directory / "copy.key"), "usage": "key_agreement", "accept_declared_usage": True})
     simulation.run(Run("archive", limit=host.name), manner)

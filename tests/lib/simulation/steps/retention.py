@@ -43,11 +43,14 @@ def request_decision(simulation: Simulation, choices: Choices) -> None:
     key = choices.one("key", simulation.list_archived_keys())
     is_held = key.key_id in simulation.ledger.told.holds
     purpose = "lift_hold" if is_held and choices.flag("lift_hold", 0.5) else "destroy"
-    is_approved = choices.flag("approved", 0.85)
-    manner = Manner.choose(choices) if is_approved and choices.flag("carry_out", 0.4) else None
+    is_approved = choices.flag("approved", 0.7)
+    approver = None if is_approved else choices.maybe("only", simulation.world.office.list_current(), 0.8)
+    manner = Manner.choose(choices) if choices.flag("carry_out", 0.5) else None
     decision = ask_agents(simulation, purpose, key)
     if decision and is_approved:
         agents.exchange_letters(simulation, rounds=1)
+    elif decision and approver:
+        agents.hear_only(simulation, approver)
     if decision and manner:
         carry_out(simulation, decision, manner)
 

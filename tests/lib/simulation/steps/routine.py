@@ -21,9 +21,20 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
     world.is_ca_on_controller = not choices.flag("remote_ca", 0.3)
     if choices.flag("short_retention", 0.5):
         world.variables["keyops_rotate_keep"] = "1d"
-    world.add_host("www")
-    world.add_host("mail", "smtp")
+    simulation.habit = Manner(None, choices.flag("always_preview", 0.2), choices.flag("always_repeat", 0.1))
+    web_server = world.add_host("www")
+    mail_server = world.add_host("mail", "smtp")
+    extra = choices.maybe("extra", ["api", "shop", "partner", "backup"], 0.4)
+    if extra:
+        web_server.add_item(extra)
+    clusters = {"www": (web_server, mail_server), "mail": (mail_server, web_server)}
+    shared = choices.maybe("shared", list(clusters), 0.3)
+
     simulation.run(Run("provision"))
+    if shared:
+        source, target = clusters[shared]
+        target.copy_key(source, shared)
+        simulation.run(Run("provision"))
     events.back_up(simulation, choices)
 
 

@@ -1,0 +1,53 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record in the ledger what a run has told the product. Later checks hold the product to no more than that."""
+
+from __future__ import annotations
+
+from simulation.checks import secrets
+from simulation.checks.transition import Transition
+
+
+def record(step: Transition) -> None:
+    """Update the ledger after a run and its checks."""
+    told = step.ledger.told
+    told.revocations.update(step.after.revoked - step.before.revoked)
+    if step.is_success_of("provision"):
+        _record_declared_keys(step)
+    if step.is_success_of("compromise"):
+        told.stolen.update(key.key_id for key in step.list_reported_keys())
+    if step.is_success_of("deliver"):
+        removed = [copy.key for copy in step.before.copies if not step.after.is_on_a_host(copy.key)]
+        told.with_owners.update(key.key_id for key in removed)
+    if step.run.playbook == "archive" and not step.run.check_mode and not step.fault:
+        _record_refusals(step)
+    if step.run.playbook in ("recover", "restore_host"):
+        step.ledger.recovered_files.update(step.after.files.get(path, b"") for path in step.list_changed_files())
+
+
+def _record_declared_keys(step: Transition) -> None:
+    told = step.ledger.told
+    for host in step.list_hosts():
+        for item in host.list_present_items().values():
+            key = step.after.find_key(item["key"])
+            if key is None:
+                continue
+            told.users.add((host.directory, key.key_id))
+            if all(copy.host is host for copy in step.after.copies if copy.key is key):
+                told.first_users.setdefault(key.key_id, host.name)
+            if "certificate" in item:
+                told.certificates.update(step.ledger.list_serials(step.after, item["certificate"]))
+            if item["usage"] == "authentication":
+                told.signing.add(key.key_id)
+
+
+def _record_refusals(step: Transition) -> None:
+    """Note the keys that were offered to the vault with evidence that they sign. An archived one raises an alarm."""
+    refusing_hosts = [
+        failure["host"] for failure in step.outcome.failures if "Signing" in failure.get("error_class", "")
+    ]
+    for host, key in secrets.list_mislabelled_keys(step):
+        if host in refusing_hosts and not step.before.vault.is_archived(key.key_id):
+            step.ledger.told.signing.add(key.key_id)
