@@ -127,12 +127,16 @@ def discard(state: RotationState, modules: Modules) -> None:
     archive_items = []
     for key in planned:
         archive_items += build_lists(state, key).get("key_archive", [])
-    archive(state, modules, archive_items, skips_refused=True, owners={key.row["next"]: key.key for key in planned})
+    owners = {key.row["next"]: key.key for key in planned}
+    archived = archive(state, modules, archive_items, skips_refused=True, owners=owners)
+    # Check mode seals nothing, so private_key would refuse to remove these keys for lack of an archive.
+    unsealed = {row["key"] for row in archived if state.check_mode and _is_new_archive(row)}
 
     removals = {}
     for location in state.list_open(keys):
         row = state.planned[location].row
-        removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
+        if row["next"] not in unsealed:
+            removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
     # The rotation continues with another successor, even if its reason no longer applies.
     key_ids = {str(key.row["key_id"]) for key in planned}
     state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
@@ -142,6 +146,11 @@ def discard(state: RotationState, modules: Modules) -> None:
     if state.check_mode:
         for location in keys:
             state.mark_replaced(location, "rotated")
+
+
+def _is_new_archive(row: key_archive.Row) -> bool:
+    """Return whether key_archive predicts in check mode that it seals a key, rather than only revises its record."""
+    return row["changed"] and row["sealed_key"] is None
 
 
 def retire(state: RotationState, modules: Modules) -> None:
@@ -196,11 +205,11 @@ def archive(
     items: Sequence[Any],
     skips_refused: bool,
     owners: Mapping[str, str] | None = None,
-) -> None:
-    """Run the module key_archive, with the facts that an earlier call has fetched for exactly these items."""
+) -> list[key_archive.Row]:
+    """Run key_archive with the facts that an earlier call has fetched for exactly these items; return its rows."""
     facts = state.calls.take_reply("archive")
 
     def work(some: Sequence[Any]) -> TaskResult:
         return modules.archive(some, facts if len(some) == len(items) else None, skips_refused)
 
-    state.run_isolated(items, work, owners)
+    return state.run_isolated(items, work, owners)
