@@ -71,10 +71,10 @@ def prepare(state: RotationState, modules: Modules) -> None:
 
 def predict_missing_certificates(state: RotationState) -> None:
     """In check mode, stop the keys that cannot wait although only the operator can certify their successors."""
-    if not state.check_mode or state.params["certify_tasks"]:
+    if not state.check_mode:
         return
     for key in state.select(NextStep.PREPARE, NextStep.DISCARD):
-        if key.plan.is_urgent and state.needs_own_tasks(key.key):
+        if key.plan.is_urgent and state.needs_operator(key.key):
             remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
             message = f"The old key would stay in use, although {key.plan.describe_reasons()}, because it has no issuer"
             state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
@@ -179,4 +179,20 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
         if key.plan.step is NextStep.CERTIFY:
             state.mark_replaced(key.key, "renewed")
         elif state.check_mode:
-            state.mark_replaced(key.key, "rotated")
+            _predict_outcome(state, key, outcome)
+
+
+def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult) -> None:
+    """Record in check mode what would become of a key that is being rotated.
+
+    A successor that waits for the operator and keeps its CSR gets no outcome here: its inspection is still valid, so
+    ``rotation_results.request_tasks`` treats it as in a real run.
+    """
+    if key.plan.step is NextStep.SWITCH:
+        state.mark_replaced(key.key, "rotated")
+        return
+    requests = outcome.steps.get("requested", {}).get("results", ())
+    gets_csr = any(row["changed"] for row in requests if row["key"] == key.row["next"])
+    is_prepared = key.row["next_key_id"] is not None and not gets_csr
+    if not (is_prepared and state.needs_operator(key.key)):
+        state.predict_rotation(key.key)

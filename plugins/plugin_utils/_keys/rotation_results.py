@@ -24,10 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_st
 
 def request_tasks(state: RotationState) -> None:
     """Decide what the role must do next, and what becomes of the keys that still wait for a certificate."""
-    if not state.check_mode:
-        for planned in state.select(NextStep.PREPARE):
-            if not state.is_waiting_for_issuer(planned.key):
-                _settle_waiting(state, planned)
+    for planned in state.select(NextStep.PREPARE):
+        if not state.is_waiting_for_issuer(planned.key):
+            _settle_waiting(state, planned)
     _request_notification(state)
 
     requests = state.progress.requests

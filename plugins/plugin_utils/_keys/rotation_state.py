@@ -203,7 +203,7 @@ class RotationState:
         self.warnings.append(f"{self.host}: another run has changed {key} meanwhile, so this run leaves it to that one")
 
     def mark_replaced(self, key: str, outcome: str) -> None:
-        """Record that a key is ``renewed``; or, in check mode, that it would be that or ``rotated``."""
+        """Record that a key is ``renewed``; or, in check mode, that it would be that, ``rotated`` or ``waiting``."""
         progress = self.progress.of(key)
         if progress.is_stopped:
             return
@@ -213,6 +213,13 @@ class RotationState:
         if self.check_mode:
             self.changed = True
 
+    def predict_rotation(self, key: str) -> None:
+        """Record in check mode that a key's successor would be prepared, and whether it would then have to wait."""
+        if self.needs_operator(key):
+            self.mark_replaced(key, "waiting")
+        else:
+            self.mark_replaced(key, "rotated")
+
     def needs_notification(self, key: str) -> bool:
         """Return whether the role must run before the key's rotation can be finished."""
         return key in self.items.served or self.params["handlers"]
@@ -220,6 +227,10 @@ class RotationState:
     def needs_own_tasks(self, key: str) -> bool:
         """Return whether the key's successor needs a certificate, and has no issuer."""
         return bool(self.items.rotated[key]["certificate"]) and self.items.get_issuer(key) is None
+
+    def needs_operator(self, key: str) -> bool:
+        """Return whether only the operator can obtain the certificate of the key's successor."""
+        return self.needs_own_tasks(key) and not self.params["certify_tasks"]
 
     def is_waiting_for_issuer(self, key: str) -> bool:
         """Return whether this task asks the role to obtain the key's certificate."""

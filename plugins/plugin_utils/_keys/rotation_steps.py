@@ -145,7 +145,7 @@ def discard(state: RotationState, modules: Modules) -> None:
     state.end_step(keys)
     if state.check_mode:
         for location in keys:
-            state.mark_replaced(location, "rotated")
+            state.predict_rotation(location)
 
 
 def _is_new_archive(row: key_archive.Row) -> bool:
