@@ -143,11 +143,11 @@ class Host:
                 continue
             for key in service.files.keys() - kept.keys():
                 self.manager.get_served_path(key).unlink(missing_ok=True)
-            for key, paths in added.items():
-                self.manager.get_served_path(key).write_bytes(services.load_chain(*paths))
             service.files = {**kept, **added}
             if service.state != "failed" or not service.files:
                 service.state = "active" if service.files else "inactive"
+                for key, paths in added.items():  # a failed service presents nothing
+                    self.manager.get_served_path(key).write_bytes(services.load_chain(*paths))
             self.manager.write(name, service)
 
     def reboot(self) -> None:
