@@ -42,7 +42,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import (
+    check_against_vault,
+    check_declared_usage,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
@@ -129,6 +132,28 @@ class ArchiveDecision:
     def facts(self) -> ExistingKeyFacts:
         """The key's ID, algorithm, storage format and public key, as the host reported them. The key must exist."""
         return cast(ExistingKeyFacts, self.row)
+
+
+def predict_new_key(key: str, usage: str | None) -> FactsRow:
+    """Return the facts about a key that check mode has not generated, whatever is or was at its location."""
+    refusal: ErrorRow | None = None
+    try:
+        check_declared_usage(key, usage)
+    except ArchiveRefusal as error:
+        refusal = {"class": type(error).__name__, "message": str(error)}
+    return FactsRow(
+        key=key,
+        usage=usage,
+        refusal=refusal,
+        key_id=None,
+        algorithm=None,
+        container=None,
+        public_key=None,
+        receipt=None,
+        stays_inside=None,
+        lost=False,
+        signing_usage=None,
+    )
 
 
 def decide(

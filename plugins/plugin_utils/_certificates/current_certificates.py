@@ -112,6 +112,18 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
     return HostCsr(csr_pem, content, usage)
 
 
+def presume_key(item: KeyItem, inspection: InspectionRow, key_id: str | None) -> InspectionRow:
+    """Return the host's report without a CSR for any other key than this one, because a real run would replace it.
+
+    ``key_id`` is None for a key that the run would generate.
+    """
+    if key_id and inspection["request"]:
+        content, _algorithm = _parse_csr(inspection["request"], item["path"])
+        if content.key_id == key_id:
+            return inspection
+    return {**inspection, "request": "", "key_id": key_id or ""}
+
+
 def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:
     """Return what a PEM CSR requests (subject and extensions), and the name of its key's algorithm.
 

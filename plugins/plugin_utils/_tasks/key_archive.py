@@ -30,7 +30,7 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -73,6 +73,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     list_invalid_records,
     list_to_register,
     list_to_seal,
+    predict_new_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -94,6 +95,7 @@ def run(
     task: ControllerTask[protocol.Options],
     facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None,
     owners: Mapping[str, str] | None = None,
+    new_keys: Collection[str] = (),
 ) -> TaskResult:
     """Encrypt the task's eligible private keys, store them in the central archive, and return the task's result.
 
@@ -101,6 +103,7 @@ def run(
         facts: The host's report on its keys, if the caller has just received it.
         owners: The owners by key ID, which replace the option ``key_owner``. Only key_import passes them, and it
             reports refusals itself.
+        new_keys: In check mode, the locations at which a real run would have generated a key.
     """
     params = task.params
     refuse_surrounding_whitespace(
@@ -118,6 +121,8 @@ def run(
         reply = facts
         if reply is None:
             reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.in_task)))  # 1
+        if new_keys:
+            reply = replace(reply, results=_presume_new_keys(params["keys"], reply.results, new_keys))
         refuse_agent_keys(reply.results, groups)
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
         policy_warnings = _check_policy(task, usages, groups, layer_warnings)
@@ -159,6 +164,17 @@ def run(
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
+
+
+def _presume_new_keys(
+    items: Sequence[protocol.KeyItem], rows: Sequence[protocol.FactsRow], new_keys: Collection[str]
+) -> list[protocol.FactsRow]:
+    """Return the host's rows, with a new key in place of each lost or existing one that a real run would replace."""
+    presumed = list(rows)
+    for index, item in enumerate(items):
+        if item["key"] in new_keys:
+            presumed[index] = predict_new_key(item["key"], item["usage"])
+    return presumed
 
 
 def _record_locations(

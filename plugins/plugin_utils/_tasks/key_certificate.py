@@ -20,7 +20,7 @@ A failure of one item never stops the others. The task fails at the end, and nam
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
+    current_certificates,
     issuers,
     issuing,
 )
@@ -85,12 +86,16 @@ _UNINSTALLED_FIELDS = {"path": str, **uninstalled_certificates.FIELDS}
 
 
 def run(
-    task: ControllerTask[protocol.Options], inspection: HostReply[None, protocol.InspectionRow] | None = None
+    task: ControllerTask[protocol.Options],
+    inspection: HostReply[None, protocol.InspectionRow] | None = None,
+    predicted_keys: Mapping[str, str | None] | None = None,
 ) -> TaskResult:
     """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
         inspection: The host's report of its CSRs and certificates, if the caller has just received it.
+        predicted_keys: In check mode, by the path of each CSR that a real run would have written, its key's ID. None
+            stands for a new key.
 
     Raises:
         OptionError: An issuer's settings are malformed; nothing was changed.
@@ -105,7 +110,7 @@ def run(
         inspection = task.call(protocol.INSPECT, None)  # 1
     rows = _validate_inspection(inspection, len(items))
 
-    plans = [_plan_item(task, item, row) for item, row in zip(items, rows)]  # 2, 3
+    plans = [_plan_item(task, item, row, predicted_keys or {}) for item, row in zip(items, rows)]  # 2, 3
     plans = _exclude_banned_keys(task, plans)
     plans = _exclude_shared_issued_paths(plans)
     plans = _check_issuers(task, plans)  # 3
@@ -157,13 +162,18 @@ def _validate_error(error: ErrorRow | None) -> None:
 
 
 def _plan_item(
-    task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.InspectionRow
+    task: ControllerTask[protocol.Options],
+    item: protocol.KeyItem,
+    inspection: protocol.InspectionRow,
+    predicted_keys: Mapping[str, str | None],
 ) -> CertificatePlan:
     """Decide whether a key needs a new certificate, and from where; the plan has an error if it cannot get one."""
     plan = CertificatePlan(item, inspection, None, None, "", error=inspection["error"])
     if plan.error:
         return plan
     try:
+        if item["path"] in predicted_keys:
+            inspection = current_certificates.presume_key(item, inspection, predicted_keys[item["path"]])
         plan = certificate_plans.build_plan(item, inspection, task.check_mode, task.params["presume_requests"])
         plan = _reuse_earlier_order(task, plan)
         if not task.check_mode:

@@ -15,6 +15,8 @@ Each step runs its module's own entry file, with all its checks. It plans from t
 only if there is something to apply: a host that has everything is called once, and a new host four times. A key that
 fails in one step takes no part in the later ones, and the others continue (isolation.py).
 
+In check mode the host still has the old files, so steps 2 and 4 are told which keys and CSRs would be new.
+
 rotated_keys runs the same steps for successors.
 """
 
@@ -22,8 +24,9 @@ from __future__ import annotations
 
 import datetime
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -216,7 +219,8 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     host.exclude_keys(generated.errors.keys() - generated.result.get("lost_keys", {}).keys())
     host.exclude_keys(generated.errors, ("csr", "key_certificate"))
 
-    archived = _run_archive(task, host)  # 2
+    new_keys = _list_new_keys(generated.result) if task.check_mode else set()
+    archived = _run_archive(task, host, new_keys)  # 2
     outcome.add("archived", archived)
     if outcome.fatal:
         return
@@ -229,7 +233,8 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         return
     host.exclude_keys(requested.errors)
 
-    certified = _run_certification(task, host)  # 4
+    predicted_keys = _predict_keys_of_csrs(host, requested.result, new_keys) if task.check_mode else {}
+    certified = _run_certification(task, host, predicted_keys)  # 4
     outcome.add("certified", certified)
     rows: list[certificate_protocol.Row] = certified.result.get("results", [])
     newly_certified = {row["key"] for row in rows if row["changed"]}
@@ -238,12 +243,30 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
 
 
-def _run_archive(task: _Task, host: HostPass) -> IsolatedResult:
+def _list_new_keys(generated: TaskResult) -> set[str]:
+    """Return the locations at which a result of private_key has a new key."""
+    return {row["key"] for row in generated.get("results", ()) if row["action"] in ("created", "replaced")}
+
+
+def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Collection[str]) -> dict[str, str | None]:
+    """Return, by the path of each CSR that a real run would write, the ID of its key; None for a new key."""
+    changed = {row["key"]: row["key_id"] for row in requested.get("results", ()) if row["changed"]}
+    key_ids: dict[str, str | None] = {}
+    for item in host.items["csr"]:
+        if item["key"] in new_keys:
+            key_ids[item["path"]] = None
+        elif item["key"] in changed:
+            key_ids[item["path"]] = changed[item["key"]]
+    return key_ids
+
+
+def _run_archive(task: _Task, host: HostPass, new_keys: Collection[str] = ()) -> IsolatedResult:
     """Run the module key_archive with the host's latest report on its keys."""
-    return _run_module(task, host, "key_archive", key_archive.run, (host.take_inspection("key_archive"),))
+    entry = partial(key_archive.run, new_keys=new_keys)
+    return _run_module(task, host, "key_archive", entry, (host.take_inspection("key_archive"),))
 
 
-def _run_certification(task: _Task, host: HostPass) -> IsolatedResult:
+def _run_certification(task: _Task, host: HostPass, predicted_keys: Mapping[str, str | None]) -> IsolatedResult:
     """Run the module key_certificate. It isolates the keys itself, and a repetition would order certificates twice."""
     items = host.items["key_certificate"]
     if not items:
@@ -251,7 +274,7 @@ def _run_certification(task: _Task, host: HostPass) -> IsolatedResult:
 
     module_task = _build_module_task(task, host, "key_certificate", items)
     inspection = host.take_inspection("key_certificate")
-    result = isolation.capture_failure(lambda: key_certificate.run(module_task, inspection))
+    result = isolation.capture_failure(lambda: key_certificate.run(module_task, inspection, predicted_keys))
     errors = {}
     rows: list[certificate_protocol.Row] = result.get("results", [])
     for row in rows:
