@@ -12,6 +12,8 @@
 - name: Archive keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
+  vars:
+    __keyops_standalone_modules: [key_archive]  # check mode must not assume that a missing key will be generated
   tasks:
     - name: Run the role, and summarize even after a failure
       block:

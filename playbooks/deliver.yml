@@ -13,6 +13,8 @@
 - name: Deliver keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
+  vars:
+    __keyops_standalone_modules: [key_export]  # check mode must not assume that a missing key will be generated
   tasks:
     - name: Run the role, and summarize even after a failure
       block:

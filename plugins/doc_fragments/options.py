@@ -26,6 +26,10 @@ options:
   relay:
     description: Internal. Set by the collection's action plugin only, which refuses it in a task.
     type: str
+  standalone:
+    description: Internal. Set by the collection's action plugin only, which refuses it in a task.
+    type: bool
+    version_added: 1.1.0
 """
 
     POLICY = r"""

@@ -24,12 +24,19 @@ class HostTask(Generic[OptionsT_co]):
         check_mode: Whether to predict changes instead of applying them.
         step: The name of the step that the controller requests, or None for the default step.
         relay: The JSON value that the controller sent for this step. Read it with ``read_relay``.
+        standalone: No earlier task of the run creates anything that this one needs.
     """
 
     params: OptionsT_co = field(repr=False)
     check_mode: bool = False
     step: str | None = None
     relay: object = field(default=None, repr=False)
+    standalone: bool = False
+
+    @property
+    def presumes_keys(self) -> bool:
+        """Whether a missing key counts as one that an earlier task would have generated."""
+        return self.check_mode and not self.standalone
 
     def read_relay(self, step: Step[RequestT, Any, Any]) -> RequestT:
         """Return the data that the action plugin sent to the module, cast to ``step``'s input type, unvalidated."""

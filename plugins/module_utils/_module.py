@@ -70,12 +70,13 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     # Disable Ansible's masking; see the invariants above.
     module.no_log_values.clear()
-    if module.check_mode:
+    standalone = bool(module.params["standalone"])
+    if module.check_mode and not standalone:
         _predictions.enter_check_mode()
 
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
-    task = HostTask(module.params, module.check_mode, module.params["step"], relay)
+    task = HostTask(module.params, module.check_mode, module.params["step"], relay, standalone)
     outcome = run_flow(flow, task)
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **_remedies.attach(outcome))

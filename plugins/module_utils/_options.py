@@ -148,8 +148,8 @@ SUCCESSOR = {
     }
 }
 
-#: Internal options: the step that the action requests, and its data as JSON.
-STEP = {"step": {"type": "str"}, "relay": {"type": "str"}}
+#: Internal options: the step that the action requests, its data as JSON, and ``HostTask.standalone``.
+STEP = {"step": {"type": "str"}, "relay": {"type": "str"}, "standalone": {"type": "bool"}}
 
 #: The location and passphrase of a key.
 EXISTING_KEY = {

@@ -76,7 +76,7 @@ def open_task_tokens(task: HostTask[Options]) -> Iterator[Any]:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    with keys_from_tokens.open_keys(items, state_dir, task.check_mode) as token_keys:
+    with keys_from_tokens.open_keys(items, state_dir, task.check_mode, task.presumes_keys) as token_keys:
         yield token_keys
 
 
@@ -98,7 +98,7 @@ def examine_keys(
     items = task.params["keys"]
     expected_locations = set(expected)
     optional_locations = expected_locations
-    if task.check_mode:
+    if task.presumes_keys:
         optional_locations = {item["key"] for item in items}
     all_facts = keys_to_archive.read_public_facts(items, optional_locations, reader, token_keys)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]

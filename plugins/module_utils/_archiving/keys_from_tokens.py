@@ -160,10 +160,10 @@ def _wrap_for_agents(
 
 
 @contextmanager
-def open_keys(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
+def open_keys(items: list[KeyItem], state_dir: str, check_mode: bool, missing_ok: bool) -> Iterator[TokenKeys]:
     """Open the tokens of these items, read all their objects, and yield the items' keys.
 
-    In check mode a token may be missing, because an earlier task would have initialized it.
+    With ``missing_ok`` a token may be missing, because an earlier task would have initialized it.
 
     Raises:
         OptionError: An item has a passphrase, or no PIN.
@@ -171,7 +171,7 @@ def open_keys(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterato
     """
     lock_directory = choose_lock_directory(state_dir, check_mode)
     requested = [_parse_uri_and_pin(item) for item in items]
-    with OpenTokens(requested, lock_directory, missing_ok=check_mode) as tokens:
+    with OpenTokens(requested, lock_directory, missing_ok=missing_ok) as tokens:
         for token in tokens.all:
             token.read_objects(in_full=True)
             token.objects = [token_key_match.flag_mismatch(token_object) for token_object in token.objects]

@@ -100,7 +100,7 @@ def read_sources(
     histories: Sequence[tuple[_exports.ExportVersion, ...]],
     state_dir: str,
     signing_usages: Sequence[str],
-    check_mode: bool,
+    missing_ok: bool,
 ) -> tuple[list[list[SourceKey]], list[str]]:
     """Read the private keys of all exports, and check that they may be exported.
 
@@ -110,7 +110,7 @@ def read_sources(
         histories: For each export, the earlier exports to its destination.
         state_dir: The directory in which this host records the keys that it has archived.
         signing_usages: The signing usages that the policy allows to be exported to a token.
-        check_mode: Whether to accept a missing key, because the same run might have generated it.
+        missing_ok: Whether to accept a missing key, because the same run might have generated it.
 
     Returns:
         The keys of each export, and warnings about files that could not be examined for signs of a key's usage.
@@ -150,7 +150,7 @@ def read_sources(
         for item in spec.item["keys"]:
             source = next(remaining_sources)
             if source is None:
-                source = _describe_missing_key(item, history, check_mode)
+                source = _describe_missing_key(item, history, missing_ok)
             sources.append(source)
         sources_by_export.append(_assign_friendly_names(sources))
 
@@ -242,17 +242,17 @@ def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
     return tuple(part for part in parts if part.kind == certificate_parts.CERTIFICATE)
 
 
-def _describe_missing_key(item: KeyItem, history: tuple[_exports.ExportVersion, ...], check_mode: bool) -> SourceKey:
+def _describe_missing_key(item: KeyItem, history: tuple[_exports.ExportVersion, ...], missing_ok: bool) -> SourceKey:
     """Describe a key to export whose file no longer exists, taking its key ID from the last export in ``history``.
 
     Raises:
-        KeyNotFound: The last export did not have the key. Not in check mode, where the run might have generated it.
+        KeyNotFound: The last export did not have the key, and ``missing_ok`` is false.
     """
     if history:
         for key in history[-1].keys:
             if key["key"] == item["key"]:
                 return SourceKey(item, None, key["key_id"])
-    if not check_mode:
+    if not missing_ok:
         correct = offer("correct the path", "correct")
         provision = offer("generate the key with the playbook provision", "run", playbook="provision")
         raise KeyNotFound(

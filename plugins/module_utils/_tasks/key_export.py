@@ -79,7 +79,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
     signing_usages = request.get("signing", []) if request else []
     sources_by_export, warnings = export_sources.read_sources(
-        specs, histories, state_dir, signing_usages, task.check_mode
+        specs, histories, state_dir, signing_usages, task.presumes_keys
     )
     if task.step == protocol.FACTS.name:
         return _list_facts(specs, sources_by_export)

@@ -12,6 +12,7 @@
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
+- ``_included_path`` of a play shows that another playbook has imported it.
 - ``hostvars.raw_get`` returns a host's variables unevaluated, so that listing their names evaluates no value.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
 - ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads to its play.
@@ -31,6 +32,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from ansible import context
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 
@@ -189,6 +191,12 @@ def is_in_lockstep(task: Any) -> bool:
         return False
     play = task.get_play()
     return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
+
+
+def is_in_only_playbook(task: Any) -> bool:
+    """Return whether the task's playbook is the whole run: no other imports it, or is named in the same command."""
+    is_imported = getattr(task.get_play(), "_included_path", "unknown") is not None
+    return not is_imported and len(context.CLIARGS.get("args", ())) <= 1
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:

@@ -59,6 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
     is_in_lockstep,
+    is_in_only_playbook,
     require_evaluated,
     uses_from_yaml,
 )
@@ -80,6 +81,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 #: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
 _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
+#: A play lists here the modules for which its playbook creates no key, directory or user.
+_STANDALONE_MODULES = "__keyops_standalone_modules"
 
 
 class Guard(Protocol):
@@ -314,6 +317,8 @@ class LifecycleAction(ModuleRunner):
             arguments["step"] = step
         if relay is not None:
             arguments["relay"] = json.dumps(relay)
+        if self._task.check_mode and self._is_standalone():
+            arguments["standalone"] = True
         try:
             result = self.run_module(str(self._task.action), arguments, self._variables)
         except AnsibleConnectionFailure as error:
@@ -333,6 +338,11 @@ class LifecycleAction(ModuleRunner):
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
+
+    def _is_standalone(self) -> bool:
+        """Return whether it is certain that no earlier task of the run creates anything that this task needs."""
+        module = str(self._task.action).rpartition(".")[2]
+        return module in self._variables.get(_STANDALONE_MODULES, ()) and is_in_only_playbook(self._task)
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""

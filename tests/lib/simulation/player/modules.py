@@ -65,7 +65,7 @@ def run(call: Call) -> dict:
 
 def _run_action(call: Call) -> dict:
     """Run an action plugin of the collection, with the few members of Ansible's objects that it uses."""
-    play = SimpleNamespace(vars=call.play_variables, strategy="linear")
+    play = SimpleNamespace(vars=call.play_variables, strategy="linear", _included_path=None)
     task = SimpleNamespace(
         action=call.action,
         args=_serialize(call.options),
