@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
@@ -88,9 +89,8 @@ class TokenKeys:
         """Return a token key's ID, algorithm and usage; if missing, None with ``missing_ok``, else KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
-            raise KeyNotFound(
-                f"{item['key']}: there is no such private key on the token; generate it with private_key first"
-            )
+            remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+            raise KeyNotFound(f"{item['key']}: there is no such private key on the token; {remedy}")
         return key.facts
 
     def load_for_signing(self, item: KeyItem) -> object:

@@ -84,7 +84,7 @@ def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_ke
         return facts
     if reference.is_pkcs12(item["key"]):
         raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
-    remedy = offer("generate it with private_key first", "run", playbook="provision")
+    remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
     raise KeyNotFound(f"{item['key']}: there is no key; {remedy}")
 
 
@@ -106,5 +106,8 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
             and item["place"] == first_item["place"]
         )
         if not (is_copy and has_same_options):
-            remedy = "give both the same usage" if is_copy else "name it once"
+            if is_copy:
+                remedy = offer("give both the same usage", "correct")
+            else:
+                remedy = offer("name it once", "remove_item", key=item["key"])
             raise OptionError(f"keys: {first_item['key']} and {item['key']} are the same key; {remedy}")

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 
 #: Any certificate is smaller.
@@ -50,7 +51,8 @@ def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
 
     if check_mode:
         return None  # a real run would have generated it
-    raise KeyNotFound("there is no key; generate it with private_key first")
+    remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+    raise KeyNotFound(f"there is no key; {remedy}")
 
 
 def build_csr_content(item: KeyItem, key: Any, usage: str, statement: Any) -> csr_profiles.Content:

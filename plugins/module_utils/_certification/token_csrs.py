@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
@@ -194,7 +195,8 @@ class TokenKeys:
         with key_in_errors(options["key"]):
             key = self.find_key(options)
             if key is None:
-                raise KeyNotFound("there is no such key on the token; generate it with private_key first")
+                remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+                raise KeyNotFound(f"there is no such key on the token; {remedy}")
             if key.facts.bound_usage not in usages.SIGNING:
                 raise OptionError("possession.key: its token does not let it sign")
         facts = key.facts

@@ -216,9 +216,8 @@ def read_key_specs(items: Sequence[KeyItem]) -> list[KeySpec]:
 
         location = _identify_location(spec)
         if location in indexes:
-            raise OptionError(
-                f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]; name it once"
-            )
+            remedy = offer("name it once", "correct")
+            raise OptionError(f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]; {remedy}")
         indexes[location] = index
         specs.append(spec)
     return specs

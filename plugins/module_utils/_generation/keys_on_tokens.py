@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
@@ -90,7 +91,8 @@ class TokenStorage:
                 labels = [key.uri.label or key.uri.object_id for key in token.requested_keys]
                 for label in labels:
                     if labels.count(label) > 1:
-                        raise OptionError(f"keys: two items name the key {label!r} on the same token; name it once")
+                        remedy = offer("name it once", "correct")
+                        raise OptionError(f"keys: two items name the key {label!r} on the same token; {remedy}")
             stack.pop_all()
         return self
 

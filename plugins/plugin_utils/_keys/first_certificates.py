@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
@@ -24,13 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     ItemsByModule,
     NewKeyCheck,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import new_keys, rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult, build_error_row
 
 
 def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[KeyItem]:
@@ -115,6 +115,14 @@ def _stage_item(item: Mapping[str, Any], staged_path: str | None) -> Mapping[str
     if "rotation_dir" in item:
         staged["rotation_dir"] = None
     return staged
+
+
+def explain_moved_keys(outcome: PassResult, staged_paths: Collection[str]) -> None:
+    """Reword the failure for each staged key that csr did not find. The pass has just generated it."""
+    for staged_path, error in outcome.errors.items():
+        if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and "requested" in outcome.steps:
+            result = outcome.steps["requested"]
+            result["msg"] = result.get("msg", "").replace(error["message"], new_keys.describe_moved_key(staged_path))
 
 
 def report_final_paths(step_results: Mapping[str, TaskResult], staged_paths: Mapping[str, str]) -> None:

@@ -156,6 +156,7 @@ def _provision_around(
         host.next_request["certificates"].pop(staged_path, None)
     host.next_request["directories"] = sorted({os.path.dirname(os.path.dirname(path)) for path in to_stage.values()})
     outcome = run_steps(task, host, _MISTAKES)
+    first_certificates.explain_moved_keys(outcome, to_stage.values())
     if errors:
         outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
 
