@@ -10,7 +10,7 @@ import os
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists, KeyNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
@@ -60,24 +60,18 @@ def create_directories(paths: Sequence[str]) -> None:
         safe_directories.create_if_missing(path)
 
 
-def describe_moved_key(staged_path: str) -> str:
-    """Return the message for a staged key that has disappeared, as it does when a second run completes it first."""
-    return f"{staged_path}: another process has moved this new key meanwhile; {offer('run again', 'repeat')}"
-
-
 def publish(final_paths: Mapping[str, str]) -> None:
     """Move each staged file to its final path, and remove its directory if that is empty.
 
     Raises:
         KeyExists: Another process has created a file at the final path.
-        KeyNotFound: Another run has moved the staged file.
     """
     # Not at the top: few runs stage a key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
     for staged_path, final_path in final_paths.items():
         if not os.path.lexists(staged_path):
-            raise KeyNotFound(describe_moved_key(staged_path))
+            raise FileError(f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}")
         if os.path.lexists(final_path):
             remedy = offer("Remove the unused key", "remove_file", path=staged_path)
             raise KeyExists(f"{final_path}: another process has put a key there meanwhile. {remedy} {staged_path}")

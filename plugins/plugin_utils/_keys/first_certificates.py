@@ -24,7 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     ItemsByModule,
     NewKeyCheck,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import new_keys, rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
@@ -122,7 +123,8 @@ def explain_moved_keys(outcome: PassResult, staged_paths: Collection[str]) -> No
     for staged_path, error in outcome.errors.items():
         if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and "requested" in outcome.steps:
             result = outcome.steps["requested"]
-            result["msg"] = result.get("msg", "").replace(error["message"], new_keys.describe_moved_key(staged_path))
+            message = f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}"
+            result["msg"] = result.get("msg", "").replace(error["message"], message)
 
 
 def report_final_paths(step_results: Mapping[str, TaskResult], staged_paths: Mapping[str, str]) -> None:
