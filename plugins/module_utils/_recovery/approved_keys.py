@@ -23,7 +23,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OpenError,
     QuorumNotReached,
     RecoveryError,
-    ShareMismatch,
     WrongKeyRecovered,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -135,25 +134,27 @@ def recover_with_quorum(case: RecoveryInputs) -> RecoveredKey:
     # By group name, for the revision that is nearest to a quorum: how many approvals are missing, and whose.
     fewest_needed: dict[str, int] = {}
     explanations: dict[str, str] = {}
+    has_unusable_approval = False
 
-    for record in sorted(case.records, key=lambda revision: -revision.number):
-        if record.key_owner != case.request.key_owner:
-            problems.append(ShareMismatch(f"record {record.number} names a different key owner than the request"))
-            continue
+    records = [record for record in case.records if record.key_owner == case.request.key_owner]
+    records.sort(key=lambda record: -record.number)
+    for record in records:
         for group in record.groups:
             tally = _count_approvals(case, record, group, problems)
             votes: list[_Vote] = list(tally.votes.values())
             if not tally.has_quorum:
                 needed = group.threshold - len(votes)
-                if group.name not in fewest_needed or needed < fewest_needed[group.name]:
+                if group.name not in fewest_needed or (votes and needed < fewest_needed[group.name]):
                     fewest_needed[group.name] = needed
                     explanations[group.name] = _describe_missing_approvals(group, votes)
+                if record is records[0]:
+                    has_unusable_approval |= any(agent.agent_id in case.approvals for agent in tally.awaited)
                 continue
             try:
                 return _decrypt_sealed_key(case, record, group, votes, problems)
             except (RecoveryError, FormatError, KeyUnreadable) as error:
                 problems.append(error)
-    raise _build_recovery_error(case, problems, list(explanations.values()))
+    raise _build_recovery_error(case, problems, list(explanations.values()), has_unusable_approval)
 
 
 def _count_approvals(case: RecoveryInputs, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
@@ -177,8 +178,9 @@ def _count_approvals(case: RecoveryInputs, record: Record, group: RecordedGroup,
                 released = _replace_post_quantum_layer(layered, case.layer_contents)
                 if released.group == group.name and released.sealed_key == record.sealed_key:
                     share = _decrypt_released_share(case, record, group, agent, approval, released)
-                    return _Vote(agent, share, released.wrapped_key)
-            except (RecoveryError, FormatError) as error:  # after a resharing, another share may still match
+                    if share:
+                        return _Vote(agent, share, released.wrapped_key)
+            except (RecoveryError, FormatError) as error:
                 failures.append(error)
         for failure in failures:
             report(agent, failure)
@@ -195,13 +197,18 @@ def _decrypt_released_share(
     agent: RecordedAgent,
     approval: approvals.Approval,
     released: approvals.ReleasedShare,
-) -> Share:
+) -> Share | None:
     """Decrypt the secret share in a recovery agent's approval, and verify it against the archive record.
 
-    The share is encrypted to the ephemeral key that this host generated for the recovery request.
+    The share is encrypted to the ephemeral key that this host generated for the recovery request. Return None for a
+    share of another revision, from before or after a resharing.
     """
     plaintext = cms_open.decrypt_with_key(released.message, case.ephemeral_key, case.request.one_time_key)
     share = share_text.parse(plaintext)
+    if share.share_digests != group.share_digests:
+        for revision in case.records:
+            if any(share.share_digests == other.share_digests for other in revision.groups):
+                return None
     check_share(share, record, group, agent)
     if share.wrapped:
         _check_token_key_approval(case, approval, released)
@@ -316,19 +323,21 @@ def _describe_missing_approvals(group: RecordedGroup, votes: list[_Vote]) -> str
 
 
 def _build_recovery_error(
-    case: RecoveryInputs, problems: list[KeyopsError], missing_approvals: list[str]
+    case: RecoveryInputs, problems: list[KeyopsError], missing_approvals: list[str], has_unusable_approval: bool
 ) -> KeyopsError:
-    """Return the error for a key that cannot be recovered, with all reasons in its message.
+    """Return the error for a key that cannot be recovered, with all reasons and the remedy in its message.
 
     ``problems`` are the errors that occurred, and ``missing_approvals`` says which recovery agents have not approved.
     The error has the class of the last problem, or is QuorumNotReached if there is none.
     """
     messages = missing_approvals + [str(error) for error in problems]
-    reasons = "; ".join(messages) or "the vault has no record of it"
-    message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}"
-    if problems:
-        error_class = type(problems[-1])
-        return error_class(message)
+    reasons = "; ".join(messages) or "the vault has no record of it for the request's key owner"
+    message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}. "
     if missing_approvals:
-        message += f". If replies are in the inbox, {offer('store them with the playbook agents', 'collect_replies')}"
-    return QuorumNotReached(message)
+        message += offer("Collect the agents' replies with the playbook agents", "collect_replies") + ". "
+    if problems or has_unusable_approval:
+        cause = "Correct the cause, or" if problems else "An approval is older than a change of agents, so"
+        message += f"{cause} {offer('request the key again with another keyops_reason', 'request_again')}. "
+    message += offer("If the key stays unrecoverable, see the playbook status", "run", playbook="status")
+    error_class = type(problems[-1]) if problems else QuorumNotReached
+    return error_class(message)

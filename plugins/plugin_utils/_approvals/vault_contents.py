@@ -76,7 +76,7 @@ def read(
         if not usable[key_id]:
             usable[key_id] = freezes.list_usable(series, None)
 
-    retired = {} if for_agent else _find_retired_agents(vault, all_revisions)
+    retired = {} if for_agent else find_retired_agents(vault, all_revisions)
     voters = {}
     for key_id, revisions in usable.items():
         voters[key_id] = freezes.collect_agent_ids(revisions) - retired.get(key_id, set())
@@ -104,7 +104,7 @@ def read(
     return VaultContents(relayed, all_revisions)
 
 
-def _find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str, set[str]]:
+def find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str, set[str]]:
     """Return, by key ID, the IDs of the former recovery agents whose secret shares were destroyed.
 
     Approvals that they gave earlier are not sent to the recovering host.

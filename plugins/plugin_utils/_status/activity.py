@@ -43,7 +43,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    decisions,
+    stored_requests,
+    vault_contents,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
@@ -245,11 +249,16 @@ def _describe_request(
         return
 
     approvals = _read_approvals(vault, request_id)
+    revisions = {assessed.key.key_id: assessed.key.revisions for assessed in remaining}
+    retired = vault_contents.find_retired_agents(vault, revisions) if approvals else {}
     votes = _ApprovalProgress(survey.roster)
     for assessed in remaining:
         key_id = assessed.key.key_id
-        poll = approval_statement.build_poll(request_id, request, key_id, approvals.get(key_id, {}))
-        votes.count([route.revision for route in assessed.routes], poll)
+        relayed = approvals.get(key_id, {})
+        for agent_id in retired.get(key_id, ()):
+            relayed.pop(agent_id, None)
+        poll = approval_statement.build_poll(request_id, request, key_id, relayed)
+        votes.count(_list_approvable_revisions(assessed, request.key_owner), poll)
 
     yield {
         "id": request_id,
@@ -261,6 +270,15 @@ def _describe_request(
         "key_count": len(remaining),
         **votes.describe(),
     }
+
+
+def _list_approvable_revisions(assessed: Recoverability, key_owner: str) -> list[Record]:
+    """Return the revisions of a key of which agents can release enough shares to a request for this key owner."""
+    revisions = []
+    for route in assessed.routes:
+        if route.revision.key_owner == key_owner and route.stored_share_count >= route.group.threshold:
+            revisions.append(route.revision)
+    return revisions
 
 
 def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:

@@ -103,7 +103,7 @@ def find_refusals(
 
     refusals = {}
     for removal in removals:
-        refusal = _find_archive_refusal(removal, archives, removal.key_id in destroyed)  # 2
+        refusal = _find_archive_refusal(removal, archives, rosters, removal.key_id in destroyed)  # 2
         if not refusal:
             refusal = _find_quorum_refusal(removal, archives, rosters)  # 3
         if refusal:
@@ -159,7 +159,9 @@ class _RosterCache:
         return self._known[cache_key]
 
 
-def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
+def _find_archive_refusal(
+    removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache, is_destroyed: bool
+) -> KeyopsError | None:
     """Return an error that forbids deleting a key from its host if its archived copy is unusable, or else None.
 
     The copy is unusable if it is destroyed, missing or incomplete, or if its recovery is blocked because the key is
@@ -173,7 +175,8 @@ def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_dest
         remedy = f"Have {freezes.offer_unfreezing(removal.key_id)}, or {_offer_waiver(removal)}"
         return _build_refusal(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
     if not archives.is_confirmed(removal.key_id, removal.sealed_key):
-        return _build_unarchived_refusal(removal, has_vault=True)
+        refusal = _build_unarchived_refusal(removal, has_vault=True)
+        return NotArchivedRefused(f"{refusal}{_suggest_other_archive(removal, archives, rosters)}")
     return None
 
 
@@ -199,7 +202,30 @@ def _find_quorum_refusal(removal: Removal, archives: ConfirmedArchives, rosters:
         remedy = "Replace"
     remedy += f" {offer('lost agents in the inventory, if it still lists any', 'replace_agent')}"
     remedy += f", and {_offer_archiving(removal)}; or {_offer_waiver(removal)}"
+    remedy += _suggest_other_archive(removal, archives, rosters)
     return _build_refusal(NotArchivedRefused, removal, cause, remedy)
+
+
+def _suggest_other_archive(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> str:
+    """Return the sentences to append if today's agents can recover an archive that the host's receipt does not name.
+
+    Such an archive may be forged, so it does not count. A recovery proves it, and gives the host a receipt for it. That
+    is the only way to keep a key that cannot be archived again.
+    """
+    for (key_id, _sealed_key), revisions in archives.revisions.items():
+        if key_id != removal.key_id:
+            continue
+        key = ArchivedKey(key_id, tuple(revisions))
+        if not assessment.assess(key, rosters.read(key).treat_absent_as_lost()).is_recoverable:
+            continue
+        owner = revisions[-1].key_owner
+        text = "recover the key to a new directory on this host, and delete that copy"
+        remedy = offer(text, "verify_archive", key_id=key_id, keyops_key_owner=owner)
+        return (
+            f". The vault has another archive of it, for the owner '{escape_controls(owner)}'. If the key may not be "
+            f"archived again, verify that one instead: {remedy}"
+        )
+    return ""
 
 
 def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
+    other_owners,
     stored_requests,
     vault_contents,
 )
@@ -104,7 +105,8 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
     with task.log.refusals_recorded("recover_data", key_ids), key_recovery.report_damaged_files(unreadable_files):
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         relayed_keys = key_recovery.remove_post_quantum_layers(task, contents.keys)
-        reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))
+        with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
+            reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))
         outcome = _validate_reply(task, reply.relay)
         warnings = _compare_with_log(task.vault, request_id, outcome)
 

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
     layered_approvals,
+    other_owners,
     request_files,
     stored_requests,
     vault_contents,
@@ -62,7 +63,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         keys = remove_post_quantum_layers(task, contents.keys)
         relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys)
-        reply = task.call(protocol.RECOVER, relay, keys=items)
+        with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
+            reply = task.call(protocol.RECOVER, relay, keys=items)
         if not task.check_mode:
             event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
     if event_keys:
@@ -80,7 +82,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += known_heads.list_warnings(task.vault)
     result = add_warnings(reply.raw, warnings)
 
-    with report_damaged_files(file_problems):
+    with (
+        report_damaged_files(file_problems),
+        other_owners.suggest_on_failure(task.vault, request_id, contents.revisions),
+    ):
         _require_all_recovered(task, reply.results, result)
     return result
 

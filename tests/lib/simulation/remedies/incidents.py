@@ -62,7 +62,7 @@ def investigate(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 def decrypt_data(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Decrypt all data with a stolen key that cannot be archived, and then remove this copy of it."""
     key = simulation.state.find_key(remedy["path"])
-    if key and _has_seen(simulation, f"copy {remedy['path']}"):
+    if key and has_seen(simulation, f"copy {remedy['path']}"):
         key.is_loss_accepted = True
         Path(remedy["path"]).unlink(missing_ok=True)
 
@@ -70,7 +70,7 @@ def decrypt_data(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 @action
 def accept_finding(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Accept a finding if it is still there after the other parts of its remedy were followed."""
-    if _has_seen(simulation, f"finding {remedy['fingerprint']}"):
+    if has_seen(simulation, f"finding {remedy['fingerprint']}"):
         expires = (simulation.world.clock.now() + _ACCEPTED_FOR).date().isoformat()
         item = {"id": remedy["id"], "fingerprint": remedy["fingerprint"], "reason": "examined", "expires": expires}
         simulation.world.variables.setdefault("keyops_audit_accepted", []).append(item)
@@ -82,7 +82,7 @@ def accept_lost_head(simulation: Simulation, remedy: dict, _failed: Run) -> None
     simulation.world.variables.setdefault("keyops_known_lost_heads", []).append(remedy["digest"])
 
 
-def _has_seen(simulation: Simulation, problem: str) -> bool:
+def has_seen(simulation: Simulation, problem: str) -> bool:
     """Note a problem, and return whether the operator has already met it. A last resort waits for that."""
     seen = simulation.notes.setdefault("seen problems", [])
     seen.append(problem)

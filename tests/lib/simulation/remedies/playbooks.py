@@ -12,7 +12,7 @@ from simulation.player.runs import Run
 from simulation.remedies import incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
-from simulation.steps import agents, retention
+from simulation.steps import agents, keys, retention
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
 _SINGLE_RUNS = ("archive", "merge", "rotate")
@@ -55,7 +55,31 @@ def _merge_newer_vault(simulation: Simulation) -> None:
 @action
 def recover(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Run ``request``, and do what it says: let the agents answer their letters, and run ``recover``."""
-    variables = read_variables(remedy)
+    _request_and_recover(simulation, read_variables(remedy))
+
+
+@action
+def request_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Repeat a recovery from its start, with a new reason and the remedy's variables."""
+    reason = f"another attempt at {simulation.world.clock.now()}"
+    variables = {**failed.variables, **read_variables(remedy), "keyops_reason": reason}
+    variables.pop("keyops_request_id", None)
+    if variables.pop("keyops_recover_into", None):
+        keys.recover_copy(simulation, variables, Manner())
+    else:
+        _request_and_recover(simulation, variables)
+
+
+@action
+def verify_archive(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Recover a copy of a key on the task's host and delete it, if archiving the key has not helped."""
+    if incidents.has_seen(simulation, f"archive of {remedy['key_id']} on {remedy['from']}"):
+        variables = {"keyops_host": remedy["from"], "keyops_request_key_ids": [remedy["key_id"]]}
+        variables.update(read_variables(remedy), keyops_reason=f"verification at {simulation.world.clock.now()}")
+        keys.recover_copy(simulation, variables, Manner())
+
+
+def _request_and_recover(simulation: Simulation, variables: dict) -> None:
     if not run_and_follow(simulation, Run("request", variables)):
         return
     variables["keyops_request_id"] = simulation.read_last_id("request_id")

@@ -170,13 +170,18 @@ def recover_key(simulation: Simulation, choices: Choices) -> None:
     manner = Manner.choose(choices)
     owner = simulation.state.vault.records[key.key_id][-1]["key_owner"]
     variables = {"keyops_host": host.name, "keyops_key_owner": owner, "keyops_reason": "old mail"}
-    if not simulation.run(Run("request", {**variables, "keyops_request_key_ids": [key.key_id]})).succeeded:
+    recover_copy(simulation, {**variables, "keyops_request_key_ids": [key.key_id]}, manner)
+
+
+def recover_copy(simulation: Simulation, variables: dict, manner: Manner) -> None:
+    """Run ``request`` with these variables, collect the approvals, recover to a new directory, and delete that."""
+    if not simulation.run(Run("request", variables)).succeeded:
         return
     request_id = simulation.read_last_id("request_id")
     agents.exchange_letters(simulation, rounds=1)
 
-    directory = host.disk / "recovered"
-    variables.update(keyops_request_id=request_id, keyops_recover_into={"folder": str(directory)})
+    directory = simulation.world.find_host(variables["keyops_host"]).disk / "recovered"
+    variables = {**variables, "keyops_request_id": request_id, "keyops_recover_into": {"folder": str(directory)}}
     simulation.run(Run("recover", variables), manner)
     if directory.exists():
         shutil.rmtree(directory)

@@ -299,6 +299,44 @@ def test_approvals_of_retired_agents_no_longer_count(firm, post):
         firm.scene.recover(host, request_id, key_id)
 
 
+def request_and_approve(post, *names, **options):
+    firm = post.firm
+    host = firm.scene.machine("new")
+    request_id = firm.scene.ask(host, [firm.key_ids["mail1"]], owner="owner", **options)
+    post.codes["the requester"] = request_id
+    for name in names:
+        firm.people[name].approve(firm.path, request_id, "owner")
+    return host, request_id, firm.key_ids["mail1"]
+
+
+def test_the_approval_of_a_retired_agent_is_replaced(firm, post):
+    recovery = request_and_approve(post, "anna", "ben")
+    firm.replace("office", "anna", "dora")
+    post.converge()
+    assert firm.scene.recover(*recovery)["changed"]
+
+
+def test_after_a_resharing_a_request_needs_the_new_threshold(firm, post):
+    firm.members["office"], firm.thresholds["office"] = ["anna", "ben", "carl", "dora"], 3
+    post.converge()
+    recovery = request_and_approve(post, "anna", "ben")
+    with pytest.raises(QuorumNotReached, match=r"2 of 3 approvals \([^)]*\)\. Collect"):
+        firm.scene.recover(*recovery)
+    post.converge()
+    assert firm.scene.recover(*recovery)["changed"]
+
+
+def test_an_approval_from_before_a_resharing_needs_a_new_request(firm, post):
+    recovery = request_and_approve(post, "anna", "ben")
+    firm.members["office"], firm.thresholds["office"] = ["ben", "carl", "dora"], 3
+    post.converge()
+    with pytest.raises(QuorumNotReached, match="older than a change of agents, so request the key again"):
+        firm.scene.recover(*recovery)
+    recovery = request_and_approve(post, reason="another reason")
+    post.converge()
+    assert firm.scene.recover(*recovery)["changed"]
+
+
 @pytest.mark.parametrize("name", ["0-before", "z-after"])
 def test_a_decline_after_an_approval_stops_the_run(firm, post, monkeypatch, name):
     post.codes["the requester"] = firm.ask_decision("destroy", firm.key_ids["mail1"])
