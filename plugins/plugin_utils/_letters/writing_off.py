@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
@@ -90,9 +91,23 @@ def _find_unrecoverable_keys(survey: Survey, selector: str) -> list[Recoverabili
 
     unrecoverable = [status for status in matches if assessment.is_beyond_recovery(status.key, survey.roster)]
     if not unrecoverable:
-        raise OptionError(
-            f"write_off: no key of {selector!r} is beyond recovery, so nothing was written off. The playbook status "
-            "shows what to do. If former agents cannot hand over their shares, list them in the group's lost and "
-            "successors"
-        )
+        raise OptionError(_explain_refusal(survey, selector, matches))
     return unrecoverable
+
+
+def _explain_refusal(survey: Survey, selector: str, matches: Sequence[Recoverability]) -> str:
+    """Return why none of the keys that match a selector can be written off, and what to do instead."""
+    refusal = f"write_off: no key of {selector!r} is beyond recovery, so nothing was written off"
+    blocked = [status for status in matches if status.needs_attention]
+    if not blocked:
+        remedy = offer("Name only keys that the playbook status lists as not recoverable", "correct")
+        lost = offer("If agents have lost their keys, first list them in the group's lost", "replace_agent")
+        return f"{refusal}: each is recoverable or destroyed. {remedy}. {lost}"
+
+    first = blocked[0]
+    cause = explanations.explain_obstacle(first, survey.roster)
+    problem = f"{explanations.format_key_name(first.key)}: {cause.text}. {cause.remedy}"
+    if first.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
+        return f"write_off: nothing was written off, because a destruction must be completed instead. {problem}"
+    text = "If former agents cannot hand over their shares, list them in the group's lost and successors"
+    return f"{refusal}. {problem} {offer(text, 'replace_agent')}"

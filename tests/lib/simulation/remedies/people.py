@@ -95,6 +95,8 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
     """Write off the keys that the status shows as not recoverable, but only those that really are beyond recovery."""
     able = [agent for agent in simulation.world.office.agents.values() if agent.has_keys]
     for key, row in _list_unrecoverable(simulation):
+        if row["obstacle"] == "condemned":
+            continue  # for this key, the status asks to complete its destruction
         can_be_archived = row["obstacle"] != "frozen" and _find_archivable_copy(simulation, key)
         if can_be_archived or simulation.state.vault.can_open(key.key_id, able):
             continue
