@@ -8,4 +8,6 @@ bugfixes:
   - compromise playbook - no longer succeeds while a service still presents the stolen key because its file was deleted.
   - retire_host playbook - records the retirement before it revokes, so that ``rotate`` does not report success after an interruption.
   - rotate role - no longer succeeds with a successor from an earlier run that is itself due, or whose chain has expired.
+  - rotate role - does not activate a certificate that you obtained by hand if its chain has expired.
+  - rotate role - says how to go on if a successor can no longer be archived.
   - rotate role - ``--check`` predicts the failure for a banned or expired key whose new certificate you obtain by hand.

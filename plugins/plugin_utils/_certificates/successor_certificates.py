@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -109,6 +110,11 @@ def validate(
         if needs_revocation:
             problem += _describe_revocation_remedy(certificate)
         return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
+
+    # With an issuer, the run goes on to replace such a successor. Without one, the services would be left with it.
+    chain_end = ca_replies.find_chain_expiry(certificate.parts)
+    if item["issuer_id"] is None and chain_end and times.parse(chain_end) <= times.now():
+        return Verdict(file["digest"], f"{path}: a CA certificate in its chain has expired at {chain_end}")
     return Verdict(file["digest"], None, tuple(warnings), certificate.facts.der)
 
 

@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     KeyopsError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
@@ -31,6 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_st
 
 #: The modules that call the host, in their order.
 _MODULES = ("private_key", "key_archive", "csr", "key_certificate")
+#: These refusals concern one key for good, so another successor would be archived.
+_LASTING_REFUSALS = ("DestroyedRefused", "FrozenRefused", "SigningCertificateRefused", "SigningRegisterRefused")
 
 
 def prepare(state: RotationState, modules: Modules) -> None:
@@ -161,7 +165,9 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
     for key in planned:
         owners[key.key] = key.key
         owners[key.row["next"]] = key.key
-    state.fail_all(outcome.errors, owners)
+    for location, error in outcome.errors.items():
+        key_location = owners.get(location, location)
+        progress.fail(key_location, error if location == key_location else _explain_barred_successor(location, error))
     for row in outcome.steps["generated"].get("results", ()):
         if row["action"] == "created" and row["key_id"]:
             progress.fresh_key_ids.append(row["key_id"])
@@ -180,6 +186,15 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
             state.mark_replaced(key.key, "renewed")
         elif state.check_mode:
             _predict_outcome(state, key, outcome)
+
+
+def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
+    """Return a successor's error, with the way out if it shows that this key can never be archived."""
+    if error["class"] not in _LASTING_REFUSALS or reference.is_token(location):
+        return error
+    remedy = offer("move it to another directory", "move_file", path=location)
+    message = f"{error['message'].rstrip('.')}. This is a successor that is not in use yet: {remedy}, and run again"
+    return {"class": error["class"], "message": message}
 
 
 def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult) -> None:

@@ -122,7 +122,7 @@ class RotationState:
             planned = self.planned[key]
             self.warnings += planned.warnings
             is_done = self.progress.of(key).is_replaced and planned.row["state"] == "current"
-            if planned.plan.problem and not is_done:
+            if planned.plan.problem and (planned.plan.is_urgent or not is_done):
                 self.progress.fail(key, planned.plan.problem)
 
     def _describe(self, key: str) -> InspectedKey:
