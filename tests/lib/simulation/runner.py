@@ -95,7 +95,7 @@ class Simulation:
         real = self._run_once(run, manner.fault)
         if predicted:
             self.counts.update(repetition.check_prediction(predicted, real))
-        if is_repeated and real.outcome.succeeded and repetition.is_repeatable(run):
+        if is_repeated and real.outcome.succeeded and repetition.is_repeatable(real):
             self.counts.update(repetition.check_repetition(self._run_once(run, None)))
 
         self.last = real

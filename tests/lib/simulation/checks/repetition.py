@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from simulation.checks.transition import Transition, require
-from simulation.player.runs import Run
 
 #: These report what is left instead of failing in check mode, because the steps before have not happened.
 _NEVER_FAIL_IN_CHECK_MODE = ("compromise", "retire_host")
@@ -55,9 +54,14 @@ def _is_predictable(real: Transition) -> bool:
     return not has_service_failed and not has_remote_ca_failed
 
 
-def is_repeatable(run: Run) -> bool:
-    """Return False for the request of a decision, which by design puts a new question to the agents each time."""
-    return run.playbook != "decide" or "keyops_decision_id" in run.variables
+def is_repeatable(step: Transition) -> bool:
+    """Return False for a run that has put a question to the agents, after which the same command means something else.
+
+    ``decide`` then asks a new question, and ``restore_host`` tries to restore the keys.
+    """
+    new_objects = step.after.vault.objects.keys() - step.before.vault.objects.keys()
+    has_asked = any(name.startswith(("decisions/", "requests/")) for name in new_objects)
+    return not (has_asked and step.run.playbook in ("decide", "restore_host"))
 
 
 def check_repetition(repeated: Transition) -> Iterator[str]:

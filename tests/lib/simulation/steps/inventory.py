@@ -106,7 +106,8 @@ def rename_host(simulation: Simulation, choices: Choices) -> None:
 def drop_host(simulation: Simulation, choices: Choices) -> None:
     """Scrap a host without retiring it."""
     world = simulation.world
-    host = choices.one("host", [host for host in world.hosts[1:] if not host.is_out_of_service])
+    in_service = [host for host in world.hosts if not host.is_out_of_service]
+    host = choices.one("host", in_service[1:])
     world.hosts.remove(host)
     host.install()
 
