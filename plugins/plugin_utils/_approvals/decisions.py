@@ -222,7 +222,8 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
         first_active = 0
         for index, hold in enumerate(holds):
             # A release counts only if it directly follows the holds that its decision covers.
-            if approved_releases.get((hold["decision_id"], key_id)) == index:
+            released = approved_releases.get((hold["decision_id"], key_id))
+            if released and released.holds == index:
                 first_active = index + 1
         active_holds = holds[first_active:]
         if active_holds:
@@ -233,33 +234,51 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return the keys whose archive is marked for destruction and approved for it by a quorum of recovery agents.
 
-    Each key ID maps to the ID of the approved decision. A key is left out if it is under a legal hold, or if one was
-    placed after the decision was made.
+    Each key ID maps to the ID of the approved decision. A key is left out if that decision can no longer destroy it:
+    it is under a legal hold, or it was held or archived again after the decision was made.
     """
     marks = destroyed_archives.read_decision_ids(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
     decided = _find_approved_targets(vault, "destroy", pairs)
     stored_holds = read_holds(vault, marks)
-    held = find_held(vault, marks)
+    kept = set(find_held(vault, marks))
+    kept.update(_find_archived_anew(vault, list(decided.values())))
 
     decision_ids = {}
-    for (decision_id, key_id), hold_count in decided.items():
-        if hold_count == len(stored_holds[key_id]) and key_id not in held:
+    for (decision_id, key_id), target in decided.items():
+        if target.holds == len(stored_holds[key_id]) and key_id not in kept:
             decision_ids[key_id] = decision_id
     return decision_ids
 
 
-def _find_approved_targets(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
+def is_archived_anew(target: Target, in_use: Iterable[Record]) -> bool:
+    """Return whether a key's current revisions have a sealed key that a decision to destroy it does not name."""
+    # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
+    return any(revision.sealed_key not in target.sealed_keys for revision in in_use)
+
+
+def _find_archived_anew(vault: Vault, targets: Sequence[Target]) -> set[str]:
+    """Return the IDs of the keys that were archived again after a decision, and that no later one has destroyed."""
+    if not targets:
+        return set()
+    current = current_revisions.read_current(vault, [target.key_id for target in targets])
+    key_ids = {target.key_id for target in targets if is_archived_anew(target, current[target.key_id])}
+    return key_ids - destroyed_archives.find(vault, key_ids)
+
+
+def _find_approved_targets(
+    vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]
+) -> dict[tuple[str, str], Target]:
     """Return the (decision ID, key ID) pairs for which a quorum of the key's recovery agents has voted.
 
     Only decisions with this ``purpose`` count: ``destroy`` an archive, or ``lift_hold`` to release its legal holds.
-    Each pair maps to the number of legal holds that the key had when the decision was made.
+    Each pair maps to the decision's entry for the key.
     """
     keys_by_decision: dict[str, set[str]] = {}
     for decision_id, key_id in pairs:
         keys_by_decision.setdefault(decision_id, set()).add(key_id)
 
-    hold_counts = {}
+    approved = {}
     for decision_id, key_ids in keys_by_decision.items():
         targets: list[Target] = []
         try:
@@ -273,5 +292,5 @@ def _find_approved_targets(vault: Vault, purpose: str, pairs: Iterable[tuple[str
         poll = read_poll(vault, decision_id, decision, current)
         for target in targets:
             if decision.purpose == purpose and is_decided(poll, current[target.key_id]):
-                hold_counts[decision_id, target.key_id] = target.holds
-    return hold_counts
+                approved[decision_id, target.key_id] = target
+    return approved

@@ -11,6 +11,9 @@ from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FINISHED_STATES = ("destroyed", "gone", "protected")
 _MAX_AWAITED = 5
@@ -31,6 +34,30 @@ def list_remaining_steps(purpose: str, rows: Sequence[Row]) -> list[str]:
     if awaited:
         steps.append(f"Waiting for: {'; '.join(awaited[:_MAX_AWAITED])}.")
     return steps
+
+
+def list_begun_destructions(vault: Vault, rows: Sequence[Row]) -> list[str]:
+    """Return a sentence for each other decision that has begun to destroy keys for which this one lacks approvals.
+
+    The agents get no letters about such keys.
+    """
+    unapproved_ids = [row["key_id"] for row in rows if row["state"] == "not approved"]
+    marked = destroyed_archives.find_marked(vault, unapproved_ids)
+    unfinished = marked - destroyed_archives.find(vault, marked)
+    if not unfinished:
+        return []
+
+    counts = Counter(decisions.find_approved_for_destruction(vault, unfinished).values())
+    steps = []
+    for decision_id, count in sorted(counts.items()):
+        steps.append(f"Another decision has begun to destroy {count} of these keys. {advise_completing(decision_id)}")
+    return steps
+
+
+def advise_completing(decision_id: str) -> str:
+    """Return the remedy for a destruction that has begun under this decision."""
+    text = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={decision_id}."
+    return offer(text, "run", playbook="decide", keyops_purpose="destroy", keyops_decision_id=decision_id)
 
 
 def _explain(purpose: str, state: str) -> str:

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import unfinished_decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     ArchivedKey,
@@ -47,9 +48,7 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
     if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
-        decision_id = str(key.destruction_decision_id)
-        text = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={decision_id}."
-        remedy = offer(text, "run", playbook="decide", keyops_purpose="destroy", keyops_decision_id=decision_id)
+        remedy = unfinished_decisions.advise_completing(str(key.destruction_decision_id))
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"

@@ -53,8 +53,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import (
     refuse_surrounding_whitespace,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.decisions import find_approved_for_destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
+    destroyed_archives,
     freezes,
     key_holders,
     keys_in_vault,
@@ -141,6 +143,10 @@ def run(
     warnings += unconfirmed.warnings
     spec = ArchiveSpec(params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined)
     decisions = decide(rows, certificates, vault_facts, spec, owners)
+    being_destroyed = _find_being_destroyed(task, decisions, vault_facts)
+    if being_destroyed:
+        vault_facts = replace(vault_facts, destroyed=vault_facts.destroyed | being_destroyed)
+        decisions = decide(rows, certificates, vault_facts, spec, owners)
     warnings += [problem.warning for problem in list_invalid_records(decisions, vault_facts)]
 
     refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _summarize_warnings(warnings))
@@ -164,6 +170,24 @@ def run(
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
+
+
+def _find_being_destroyed(
+    task: ControllerTask[protocol.Options], decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault
+) -> frozenset[str]:
+    """Return the IDs of the keys that would be archived again although their destruction is approved and has begun.
+
+    Only keys that are due to be archived again are looked up, so that other runs need no further requests.
+    """
+    due_ids = [decision.key_id for decision in list_to_seal(decisions) if vault_facts.list_valid(decision.key_id)]
+    marked = destroyed_archives.find_marked(task.vault, due_ids)
+    if not marked:
+        return frozenset()
+    try:
+        return frozenset(find_approved_for_destruction(task.vault, marked))
+    except VaultForbidden:
+        # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
+        return frozenset()
 
 
 def _presume_new_keys(

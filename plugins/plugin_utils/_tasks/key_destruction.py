@@ -93,6 +93,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         else:
             states[row["key_id"]] = row["state"]
     left = unfinished_decisions.list_remaining_steps(purpose, result["results"])
+    if purpose == "destroy":
+        left += unfinished_decisions.list_begun_destructions(task.vault, result["results"])
     return {**result, "left": left, "summary": key_summary.summarize(task.vault, states)}
 
 
@@ -275,9 +277,7 @@ def _evaluate_target(target: Target, in_use: list[Record], poll: Poll) -> str:
     ``archived anew`` if the key has an encrypted copy that their approval does not cover. ``in_use`` has the key's
     current archive records, and ``poll`` the agents' approvals.
     """
-    # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
-    sealed_keys = {revision.sealed_key for revision in in_use}
-    if not sealed_keys <= set(target.sealed_keys):
+    if decisions.is_archived_anew(target, in_use):
         return "archived anew"
     if not decisions.is_decided(poll, in_use):
         return "not approved"

@@ -11,6 +11,7 @@ import json
 import shutil
 import sqlite3
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 import story
@@ -24,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequesterApproves,
     RequestExpired,
     RequestMismatch,
+    VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
@@ -258,6 +260,27 @@ def test_what_was_archived_since_is_kept(archive):
     archive.scene.agents[0] = story.make_agent(archive.scene.folder / "agents", "agent-4", "EC:P-256")
     archive.scene.archive(archive.host, "a.key")
     assert sorted(archive.destroy(decision_id)) == ["archived anew", "destroyed"]
+
+
+@pytest.mark.parametrize("may_read_decisions", [True, False])
+def test_an_interrupted_destruction_is_completed_although_the_agents_change(archive, monkeypatch, may_read_decisions):
+    only_first = {"keys": archive.key_ids[:1], "key_owner": None}
+    decision_id = archive.ask("destroy", **only_first)
+    archive.approve(decision_id, *archive.scene.agents)
+    with open_vault({"backend": "sqlite", "path": str(archive.scene.vault_path)}) as vault:
+        destroyed_archives.mark(vault, archive.key_ids[:1], decision_id)
+    archive.scene.agents[0] = story.make_agent(archive.scene.folder / "agents", "agent-4", "EC:P-256")
+
+    if may_read_decisions:
+        assert archive.scene.archive(archive.host, "a.key")["error_class"] == "DestroyedRefused"
+    else:
+        with monkeypatch.context() as patch:
+            patch.setattr(decisions, "read_envelope", mock.Mock(side_effect=VaultForbidden("an archiver")))
+            assert archive.scene.archive(archive.host, "a.key")["changed"]
+        assert archive.destroy(decision_id) == ["archived anew"]
+        decision_id = archive.ask("destroy", **only_first)
+        archive.approve(decision_id, *archive.scene.agents)
+    assert archive.destroy(decision_id) == ["destroyed"]
 
 
 def test_old_shares_go_when_their_agents_have_opened_the_new_ones(archive):

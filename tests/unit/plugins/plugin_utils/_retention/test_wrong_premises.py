@@ -168,6 +168,16 @@ def test_a_request_in_the_backup_does_not_recover_a_revived_key(firm):
         firm.scene.recover(host, request_id, firm.key_id)
 
 
+def test_another_decision_about_a_revived_key_names_the_one_to_complete(firm):
+    with lost_by_a_restore(firm) as newer:
+        decision_id = decide(firm)
+        destroy(firm, decision_id)
+    merge(firm, copy=newer, accept_rollback="a test")
+    result = firm.controller.run("key_destruction", decision_id=firm.ask_decision("destroy", firm.key_id))
+    assert result["results"][0]["state"] == "not approved"
+    assert f"keyops_decision_id={decision_id}" in result["left"][-1]
+
+
 def test_a_mark_without_a_quorum_is_not_merged(firm):
     decision_id = firm.ask_decision("destroy", firm.key_id)
     with lost_by_a_restore(firm) as newer, open_vault({"path": str(firm.path)}) as vault:
