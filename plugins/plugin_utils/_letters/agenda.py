@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
 _PROOF_INTERVAL = agent_proofs.VALIDITY / 2
+_MAX_NAMED_KEYS = 5
 
 
 @dataclass
@@ -182,6 +183,8 @@ class _AgendaBuilder:
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
+        if blocked_problems:
+            self.agenda.problems += self._describe_keys_with_only_old_shares()
         self.agenda.notes = unlisted_notes + self._describe_written_off()
 
         for change in changes:
@@ -194,6 +197,27 @@ class _AgendaBuilder:
             if step.group:  # only the steps of a resharing name a group
                 self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
+
+    def _describe_keys_with_only_old_shares(self) -> list[str]:
+        """Return a list with one message if only superseded revisions of some keys can reach a quorum, else none.
+
+        No change of agents starts from such a revision, and the keys cannot be written off.
+        """
+        key_ids = []
+        for key_id, in_use in self._in_use.items():
+            numbers = {route.revision.number for route in self._survey.keys[key_id].routes if route.can_reach_quorum}
+            if numbers and numbers.isdisjoint(revision.number for revision in in_use):
+                key_ids.append(key_id)
+        if not key_ids:
+            return []
+
+        remedy = "Do not write these off: recover those that are on no host, and archive them again."
+        key_ids.sort(key=lambda key_id: self._valid[key_id][0].created)
+        named_ids = key_ids[:_MAX_NAMED_KEYS]
+        for key_id in named_ids:
+            offer(remedy, "archive_again", key_id=key_id)
+        fact = f"Only the shares from before a change of agents can recover {format_key_count(len(key_ids))}"
+        return [f"{fact}, such as {', '.join(named_ids)}. {remedy}"]
 
     def _add_next_round(self, change: change_plan.AgentChange) -> None:
         """Add the next letters (task files for recovery agents) of a change of agents to the to-do list.
@@ -319,9 +343,28 @@ class _AgendaBuilder:
         else:
             self.agenda.plan.append(f"{title} is approved. Run the playbook {playbook}")
 
-        for recorded, current in self._list_voters(key_ids):
-            if current.name in row["awaited"]:
+        if step_name == "approve":
+            voters = self._list_approvers(key_ids)
+        else:
+            voters = [(recorded, current.name) for recorded, current in self._list_voters(key_ids)]
+        for recorded, name in voters:
+            if name in row["awaited"]:
                 add_due_letter(self.agenda.due_letters, recorded, Step(step_name, row["id"]), key_ids)
+
+    def _list_approvers(self, key_ids: Iterable[str]) -> list[tuple[RecordedAgent, str]]:
+        """Return the agents who may be asked to approve a recovery of these keys, each with their present name.
+
+        Unlike a decision, a recovery accepts superseded revisions. Former agents are asked only as a last resort.
+        """
+        approvers: dict[tuple[str, str], tuple[RecordedAgent, str]] = {}
+        for key_id in key_ids:
+            for recorded in records.list_agents(self._valid.get(key_id, ())):
+                current = self._survey.roster.find(recorded)
+                if current and current.can_approve:
+                    approvers[recorded.agent_id, recorded.name] = (recorded, current.name)
+                elif not current and recorded.name in self._survey.keys[key_id].former_approvers:
+                    approvers[recorded.agent_id, recorded.name] = (recorded, recorded.name)
+        return list(approvers.values())
 
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
         """Add a task letter for each recovery agent who has yet to approve lifting the block on recovering a key.

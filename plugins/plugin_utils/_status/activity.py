@@ -258,7 +258,7 @@ def _describe_request(
         for agent_id in retired.get(key_id, ()):
             relayed.pop(agent_id, None)
         poll = approval_statement.build_poll(request_id, request, key_id, relayed)
-        votes.count(_list_approvable_revisions(assessed, request.key_owner), poll)
+        votes.count(_list_approvable_revisions(assessed, request.key_owner), poll, assessed.former_approvers)
 
     yield {
         "id": request_id,
@@ -359,11 +359,12 @@ class _ApprovalProgress:
         self._needed = 0
         self._is_possible = True
 
-    def count(self, revisions: Iterable[Record], poll: Poll) -> None:
+    def count(self, revisions: Iterable[Record], poll: Poll, former_approvers: Collection[str] = ()) -> None:
         """Add the recovery agents' approvals for one key to the totals of who has approved and who must still approve.
 
         ``poll`` has the signed approvals, and ``revisions`` the key's archive records. A quorum of any recovery group
         in them suffices, so the missing approvals are those of the group that is closest to its quorum.
+        ``former_approvers`` has the names of former agents who are asked too.
         """
         groups = []
         for revision in revisions:
@@ -371,6 +372,8 @@ class _ApprovalProgress:
                 tally = count_votes(group, poll)
                 agents = [self._roster.find(recorded) for recorded in tally.awaited]
                 awaited = [agent.name for agent in agents if agent and agent.can_approve]
+                former_names = [recorded.name for recorded in tally.awaited if not self._roster.find(recorded)]
+                awaited += [name for name in former_names if name in former_approvers]
                 groups.append(_GroupProgress(tally.missing > len(awaited), tally.missing, awaited))
                 self._approved.update(agent.name for agent in tally.votes)
         if not groups:

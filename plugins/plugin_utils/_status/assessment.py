@@ -54,6 +54,7 @@ class ArchivedKey:
             unfinished.
         new_host: The host that has the key now, if the host in its records was renamed.
         write_off: The reason of the key's write-off, which counts only while the key cannot be recovered.
+        superseded: The numbers of the superseded revisions. They are read only if the key depends on former agents.
     """
 
     key_id: str
@@ -65,6 +66,7 @@ class ArchivedKey:
     destruction_decision_id: str | None = None
     new_host: str | None = None
     write_off: str | None = None
+    superseded: frozenset[int] = frozenset()
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
         """Return whether the key is still archived but belongs to none of these hosts."""
@@ -83,6 +85,7 @@ class Route:
         former: The names of agents who are no longer in the inventory, and whose shares are in the vault.
         reachable: The former agents who are not reported lost, and so could still hand over their shares.
         stored_share_count: The number of the group's shares in the vault.
+        is_superseded: Whether the revision is known to be superseded, so that no handover starts from it.
     """
 
     revision: Record = field(repr=False)
@@ -92,6 +95,7 @@ class Route:
     former: tuple[str, ...]
     reachable: tuple[str, ...]
     stored_share_count: int
+    is_superseded: bool = False
 
     @property
     def margin(self) -> int:
@@ -146,6 +150,17 @@ class Recoverability:
     def needs_attention(self) -> bool:
         """Whether the key is unrecoverable, although it was not destroyed and no operator has accepted its loss."""
         return not (self.is_recoverable or self.key.is_destroyed or self.is_written_off)
+
+    @property
+    def former_approvers(self) -> tuple[str, ...]:
+        """The former agents whose approval of a recovery is the only way to save the key.
+
+        They have handed over their shares, but their successors have no quorum, and the old shares still exist.
+        """
+        if self.obstacle != NO_QUORUM:
+            return ()
+        best = self.routes[0]
+        return best.reachable if best.is_superseded and best.can_reach_quorum else ()
 
     @property
     def risks(self) -> tuple[str, ...]:
@@ -225,7 +240,16 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
                         reachable.append(recorded.name)
 
             proven = tuple(holder for holder in holders.values() if holder.is_proven)
-            yield Route(revision, group, tuple(holders.values()), proven, tuple(former), tuple(reachable), stored)
+            yield Route(
+                revision,
+                group,
+                holders=tuple(holders.values()),
+                proven=proven,
+                former=tuple(former),
+                reachable=tuple(reachable),
+                stored_share_count=stored,
+                is_superseded=revision.number in key.superseded,
+            )
 
 
 def _rank_route(route: Route) -> tuple[int, ...]:
@@ -236,6 +260,7 @@ def _rank_route(route: Route) -> tuple[int, ...]:
         has_quorum,
         has_enough_shares,
         route.can_reach_quorum,
+        not route.is_superseded,
         -len(route.risks),
         route.margin,
         route.revision.number,

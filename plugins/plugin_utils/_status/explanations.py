@@ -92,6 +92,12 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
 
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in names_by_reason.items())
+    if route.can_reach_quorum and route.is_superseded:
+        names = ", ".join(route.reachable)
+        rescue = offer("Recover the others to a host, and archive them again", "archive_again")
+        unavailable = offer("If they are unavailable, list them in the group's lost and successors.", "replace_agent")
+        approvers = f"the playbook agents also asks {names} to approve that, because their old shares still exist"
+        return Cause(f"{text} ({reasons})", f"{_advise_archiving()} {rescue}: {approvers}. {unavailable}")
     if route.can_reach_quorum:
         remedy = f"{explain_handover(route.reachable)} {_advise_archiving()}"
         return Cause(f"{text} ({reasons})", remedy, route.reachable)

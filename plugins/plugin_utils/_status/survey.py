@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
     DESTROYED,
+    NO_QUORUM,
     ArchivedKey,
     Recoverability,
     assess,
@@ -80,7 +81,22 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     roster = read_roster(vault, recovery_groups, archived_revisions)
     received = deposits.read_received(vault, roster.group_names)
     assessments = {key.key_id: assess(key, roster, received) for key in keys}
+    for key in _read_superseded(vault, assessments):
+        assessments[key.key_id] = assess(key, roster, received)
     return Survey(assessments, roster, received, reader.invalid, reader.hidden)
+
+
+def _read_superseded(vault: Vault, assessments: Mapping[str, Recoverability]) -> list[ArchivedKey]:
+    """Return the keys that only former agents can save, with ``superseded`` set. Other keys do not need it."""
+    revisions = {}
+    for key_id, assessed in assessments.items():
+        if assessed.obstacle == NO_QUORUM and assessed.routes[0].can_reach_quorum:
+            revisions[key_id] = assessed.key.revisions
+    if not revisions:
+        return []
+
+    superseded = current_revisions.find_superseded(vault, revisions)
+    return [replace(assessments[key_id].key, superseded=superseded[key_id]) for key_id in revisions]
 
 
 def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:

@@ -63,20 +63,25 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         keys = [key for key, _row in _list_unrecoverable(simulation)]
 
     for key in keys:
-        copy = _find_archivable_copy(simulation, key)
-        if copy is None or hosts.find_item(simulation, copy.path):
-            continue
-        name, _dot, suffixes = Path(copy.path).name.partition(".")
-        if name not in copy.host.items and suffixes.startswith("key"):
-            copy.host.add_item(name)
-            continue
-        item = {"key": copy.path, "usage": "key_agreement"}
-        if b"ENCRYPTED" in simulation.state.files[copy.path]:
-            item["passphrase"] = services.PASSPHRASE
-        copy.host.declare(f"stray-{key.name}", item)
+        declare_copy(simulation, key)
 
 
-def _find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:
+def declare_copy(simulation: Simulation, key: Key | None) -> None:
+    """Give a decryption key an item, if a host has a copy that can be archived and that has none."""
+    copy = find_archivable_copy(simulation, key)
+    if copy is None or hosts.find_item(simulation, copy.path):
+        return
+    name, _dot, suffixes = Path(copy.path).name.partition(".")
+    if name not in copy.host.items and suffixes.startswith("key"):
+        copy.host.add_item(name)
+        return
+    item = {"key": copy.path, "usage": "key_agreement"}
+    if b"ENCRYPTED" in simulation.state.files[copy.path]:
+        item["passphrase"] = services.PASSPHRASE
+    copy.host.declare(f"stray-{key.name}", item)
+
+
+def find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:
     """Return a copy of a key, among the keys of a host in service, beside which nothing shows that it signs."""
     for copy in simulation.state.copies:
         is_in_service = copy.host in simulation.world.hosts and not copy.host.is_out_of_service
@@ -97,7 +102,7 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
     for key, row in _list_unrecoverable(simulation):
         if row["obstacle"] == "condemned":
             continue  # for this key, the status asks to complete its destruction
-        can_be_archived = row["obstacle"] != "frozen" and _find_archivable_copy(simulation, key)
+        can_be_archived = row["obstacle"] != "frozen" and find_archivable_copy(simulation, key)
         if can_be_archived or simulation.state.vault.can_open(key.key_id, able):
             continue
         key.is_written_off = True
@@ -140,6 +145,13 @@ def _decide(simulation: Simulation, purpose: str, key: Key) -> None:
         retention.carry_out(simulation, decision, Manner())
     elif purpose == "destroy" and any(item.get("purpose") == "lift_hold" for item in simulation.last.outcome.remedies):
         _decide(simulation, "lift_hold", key)
+
+
+def list_keys_for_former_agents(simulation: Simulation) -> list[Key]:
+    """Return the keys for which the status finds no quorum, but which former agents could help to recover."""
+    able = [agent for agent in simulation.world.office.agents.values() if agent.has_keys]
+    keys = [key for key, row in _list_unrecoverable(simulation) if row["obstacle"] == "no_quorum"]
+    return [key for key in keys if simulation.state.vault.can_open(key.key_id, able)]
 
 
 def _list_unrecoverable(simulation: Simulation) -> list[tuple[Key, dict]]:

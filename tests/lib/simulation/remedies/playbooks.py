@@ -79,6 +79,28 @@ def verify_archive(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         keys.recover_copy(simulation, variables, Manner())
 
 
+@action
+def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Recover the named key, or else each that needs former agents, unless a host has it. Declare and archive it."""
+    if "key_id" in remedy:
+        wanted = [simulation.ledger.keys[remedy["key_id"]]]
+    else:
+        wanted = people.list_keys_for_former_agents(simulation)
+
+    host = next(host for host in simulation.world.hosts if not host.is_out_of_service)
+    for key in wanted:
+        if people.find_archivable_copy(simulation, key) is None:
+            variables = {
+                "keyops_host": host.name,
+                "keyops_key_owner": simulation.state.vault.records[key.key_id][-1]["key_owner"],
+                "keyops_reason": f"a lost quorum at {simulation.world.clock.now()}",
+                "keyops_request_keys": [{"key_id": key.key_id, "key": str(host.keys_dir / f"{key.name}.recovered")}],
+            }
+            _request_and_recover(simulation, variables)
+        people.declare_copy(simulation, key)
+    run(simulation, {"playbook": "archive"}, failed)
+
+
 def _request_and_recover(simulation: Simulation, variables: dict) -> None:
     if not run_and_follow(simulation, Run("request", variables)):
         return
