@@ -16,7 +16,7 @@ description:
   - A key that was archived from a PKCS#12 file is not written back to that file.
   - A key's successor and predecessors get its passphrase, PIN, mode, owner and group.
 author: keyops.lifecycle maintainers (@keyops)
-positional: keys, host
+positional: keys, host, other_keys
 options:
   _input:
     description: The results of M(keyops.lifecycle.key_archive_info) for a recovery request.
@@ -32,6 +32,13 @@ options:
     description: The inventory name of the host.
     type: str
     required: true
+  other_keys:
+    description: >-
+      Further items, such as those with C(state=absent). A key that is requested to the location of one gets its
+      passphrase, PIN, mode, owner and group, unless O(keys) has that location.
+    type: list
+    elements: dict
+    version_added: 1.1.0
 """
 
 EXAMPLES = r"""
@@ -55,13 +62,17 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import find_recovery_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 
 
 def recovery_places(
-    rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], host: str
+    rows: Sequence[Mapping[str, Any]],
+    keys: Sequence[Mapping[str, Any]],
+    host: str,
+    other_keys: Sequence[Mapping[str, Any]] = (),
 ) -> list[dict[str, Any]]:
     """Return the option ``keys`` of the module key_recovery: where to restore each key of a recovery request.
 
@@ -72,13 +83,20 @@ def recovery_places(
         rows: The results of the module key_archive_info for a recovery request.
         keys: The host's keys from the inventory, in the form that key_recovery accepts.
         host: The host's inventory name.
+        other_keys: Items that only say how a key at their location is protected.
     """
-    declared = {item["key"]: item for item in keys}
+    declared = {normalize_location(item["key"]): item for item in keys}
+    options_by_location = dict(declared)
+    for item in other_keys:
+        protected = {"key": item["key"], **derived_items.select_protection(item)}
+        options_by_location.setdefault(normalize_location(item["key"]), protected)
+
     items = []
     for row in rows:
         location = row.get("requested_place") or _find_archived_location(row, declared, host)
         if location:
-            items.append({**find_recovery_options(location, declared), "key_id": row["key_id"], "key": location})
+            options = derived_items.find_recovery_options(normalize_location(location), options_by_location)
+            items.append({**options, "key_id": row["key_id"], "key": location})
     return items
 
 
@@ -89,7 +107,7 @@ def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any],
     ``row`` is the key's result from the module key_archive_info.
     """
     locations = [revision["place"] for revision in row["revisions"] if revision["host"] == host]
-    if locations and locations[-1] in declared and not _PKCS12.search(locations[-1]):
+    if locations and normalize_location(locations[-1]) in declared and not _PKCS12.search(locations[-1]):
         return locations[-1]
     return None
 

@@ -65,6 +65,11 @@ results:
       description: Whether the certificate was created, or would be.
       type: bool
       returned: always
+    predicted:
+      description: A certificate like the one that would be created, in PEM.
+      type: str
+      returned: in check mode, if the key exists and needs a certificate
+      version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

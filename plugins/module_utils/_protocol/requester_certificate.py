@@ -18,7 +18,11 @@ class Options(ExistingKeyItem):
     name: str
 
 
-class Row(TypedDict):
+class _OptionalRow(TypedDict, total=False):
+    predicted: str
+
+
+class Row(_OptionalRow):
     """The certificate file."""
 
     path: str

@@ -62,9 +62,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         if matches_key and expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):
             return _build_result(path, changed=False)
 
-    if not task.check_mode:
-        content = _issue_self_signed(params["name"], key, now)
-        safe_files.replace_all([safe_files.NewFile(path, content, 0o644)], [existing])
+    content = _issue_self_signed(params["name"], key, now)
+    if task.check_mode:
+        return FlowResult(True, [{"path": path, "changed": True, "predicted": content.decode()}])
+    safe_files.replace_all([safe_files.NewFile(path, content, 0o644)], [existing])
     return _build_result(path, changed=True)
 
 

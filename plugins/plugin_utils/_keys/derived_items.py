@@ -66,6 +66,11 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
     if not suffix_count:
         return {}
     item = items.get(base) or _find_by_base_path(base, items.values())
+    return select_protection(item)
+
+
+def select_protection(item: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those options of an item that protect its key."""
     return {name: item[name] for name in _PROTECTING if name in item}
 
 

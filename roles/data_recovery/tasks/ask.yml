@@ -10,7 +10,7 @@
     expires_in: "{{ keyops_expires_in }}"
     signing_key: "{{ keyops_requester_key }}"
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
-    signing_certificate: "{{ keyops_requester_certificate }}"
+    signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_request

@@ -14,7 +14,7 @@
       folder: "{{ keyops_data_folder }}"
       signing_key: "{{ keyops_requester_key }}"
       signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
-      signing_certificate: "{{ keyops_requester_certificate }}"
+      signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   check_mode: true

@@ -34,7 +34,7 @@
     signing_key: "{{ keyops_requester_key }}"
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"
-    signing_certificate: "{{ keyops_requester_certificate }}"
+    signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:

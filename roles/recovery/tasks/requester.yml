@@ -31,3 +31,4 @@
         passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
         certificate: "{{ keyops_requester_certificate }}"
         name: "{{ inventory_hostname }} recovery"
+      register: __keyops_requester_certified

@@ -9,9 +9,13 @@ __keyops_named: "{{ __keyops_named_ids + keyops_request_keys }}"
 __keyops_asks_for_lost: "{{ keyops_request_places is defined or not (keyops_request_all | bool or __keyops_named | length > 0) }}"
 # With -e keyops_request_places=/etc/keyops/a.key,/etc/keyops/b.key the value is a string.
 __keyops_requested_locations: "{{ keyops_request_places.split(',') if keyops_request_places is string else keyops_request_places }}"
+# Check mode does not write a new certificate to the requester's file.
+__keyops_signing_certificate: >-
+  {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}
 # The destination of each requested key, with its options from keyops_keys. A key that was archived from a PKCS#12 file is not restored into
 # that file.
 __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
-                                        keyops_former_host | default(inventory_hostname)) }}
+                                        keyops_former_host | default(inventory_hostname),
+                                        keyops_keys | keyops.lifecycle.key_options('private_key')) }}

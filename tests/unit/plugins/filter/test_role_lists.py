@@ -141,3 +141,19 @@ def test_a_recovered_successor_or_predecessor_is_protected_like_its_key(location
         {"key_id": "a", "key": location, **protection},
         {"key_id": "b", "key": "/keys/other.key.next"},
     ]
+
+
+@pytest.mark.parametrize(("listed", "requested"), [("/keys//a.key", "/keys/a.key"), ("/keys/a.key", "/keys/./a.key")])
+def test_a_recovered_key_is_protected_however_its_path_is_spelt(listed: str, requested: str) -> None:
+    rows = [{"key_id": "a", "requested_place": requested}]
+    places = recovery_places(rows, [{"key": listed, "passphrase": "secret"}], "host")
+    assert places == [{"key_id": "a", "key": requested, "passphrase": "secret"}]
+
+
+def test_an_absent_item_protects_a_requested_key_but_is_no_default_destination() -> None:
+    absent = [{"key": "/a.key", "state": "absent", "usage": "key_agreement", "passphrase": "secret"}]
+    rows = [
+        {"key_id": "a", "requested_place": "/a.key"},
+        {"key_id": "b", "revisions": [{"host": "host", "place": "/a.key"}]},
+    ]
+    assert recovery_places(rows, [], "host", absent) == [{"key_id": "a", "key": "/a.key", "passphrase": "secret"}]
