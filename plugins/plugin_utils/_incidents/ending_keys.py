@@ -6,7 +6,8 @@
 
 A host has proven possession of every key that it generated or imported, but an enrolment station or an import host has
 held other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, was removed from
-the host before the retirement, or is also on a host in service.
+the host before the retirement, or is also on a host in service. A host that the inventory lacks counts as in service
+until it is retired, because it may have been renamed, or belong to another inventory.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
@@ -86,7 +88,7 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
 
     exported, removed = _find_exported_and_removed(vault, host.name)
     imported = _find_imported(vault, survey, host.name, key_ids - used_on_host - certified)
-    shared = _find_shared(vault, host, key_ids, replaced)
+    sharers = _find_sharers(vault, survey, host, key_ids, replaced)
 
     # Of several reasons for one key, the last is shown.
     key_ids_by_reason = {
@@ -94,12 +96,13 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
         "the key was removed from the host earlier": (removed - used_on_host) & key_ids,
         "the key was imported from a PKCS#12 file": imported,
         "the key was exported or delivered": exported & key_ids,
-        "other hosts have the key": shared,
     }
     reasons = {}
     for reason, outliving_key_ids in key_ids_by_reason.items():
         for key_id in outliving_key_ids:
             reasons[key_id] = reason
+    for key_id, names in sharers.items():
+        reasons[key_id] = _explain_sharing(names, host.others)
     return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
 
 
@@ -148,18 +151,38 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
     return imported
 
 
-def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]) -> set[str]:
-    """Return the IDs of the given keys that are also on another host, which is neither retired nor compromised.
+def _find_sharers(
+    vault: Vault, survey: Survey, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]
+) -> dict[str, set[str]]:
+    """Return the other hosts that have the given keys and are neither retired nor compromised, by ID of a shared key.
 
     Args:
         replaced: The key ID and host of each key that a rotation has replaced.
     """
-    in_service = set(host_keys.list_in_service(vault, host.others))
-    shared: set[str] = set()
-    for certificate in key_notes.read_certificates(vault, key_ids):
+    certificates = key_notes.read_certificates(vault, key_ids)
+    candidates = set(host.others)
+    candidates.update(certificate.host for certificate in certificates if certificate.host)
+    for key_id in survey.keys.keys() & key_ids:
+        candidates.update(record.host for record in survey.keys[key_id].key.revisions)
+    in_service = set(host_keys.list_in_service(vault, candidates - {host.name}))
+
+    sharers: dict[str, set[str]] = {}
+    for certificate in certificates:
         if certificate.host in in_service and (certificate.key_id, certificate.host) not in replaced:
-            shared.add(certificate.key_id)
+            sharers.setdefault(certificate.key_id, set()).add(certificate.host)
     for host_name, expected_keys in location_notes.find_expected_by_host(vault, in_service).items():
         if host_name in in_service:
-            shared.update(expected_keys.values())
-    return shared & key_ids
+            for key_id in key_ids.intersection(expected_keys.values()):
+                sharers.setdefault(key_id, set()).add(host_name)
+    return sharers
+
+
+def _explain_sharing(sharers: set[str], inventory: Collection[str]) -> str:
+    """Say why a key that these hosts also have stays in use, and what to do if the inventory has none of them."""
+    if not sharers.isdisjoint(inventory):
+        return "other hosts have the key"
+    names = escape_controls(", ".join(sorted(sharers)))
+    return (
+        f"the key was also on {names}, which the inventory lacks. If that is a former name or a host that no longer "
+        "exists, run provision on the remaining hosts, and then retire that name with -e keyops_host_is_gone=true"
+    )

@@ -103,8 +103,9 @@ def test_the_certificate_of_a_key_that_was_removed_earlier_stays_valid(site, is_
     assert "removed from the host earlier" in " ".join(result["lines"])
 
 
+@pytest.mark.parametrize("is_listed", [True, False])
 @pytest.mark.parametrize("usage", ["key_agreement", "signature"])
-def test_a_shared_certificate_is_revoked_with_the_last_host(site, usage):
+def test_a_shared_certificate_is_revoked_with_the_last_host(site, usage, is_listed):
     _add_certified_key(site, "mail", usage)
     second = site.firm.scene.machine("mail2")
     second.hosts = site.host.hosts
@@ -113,9 +114,12 @@ def test_a_shared_certificate_is_revoked_with_the_last_host(site, usage):
     second.run("private_key", keys=[{"key": key, "usage": usage, "certificate": certificate}])
     if usage == "key_agreement":
         second.run("key_archive", keys=[{"key": key}], key_owner="owner", recovery_groups=site.firm.groups())
+    if not is_listed:
+        site.host.hosts = ["mail1"]
     result = site.retire()
     assert site.revoked == []
-    assert "other hosts have the key" in " ".join(result["lines"])
+    reason = "other hosts have the key" if is_listed else "also on mail2, which the inventory lacks"
+    assert reason in " ".join(result["lines"])
     last = second.run("host_retirement", host="mail2", reason="replaced", recovery_groups=site.firm.groups())
     assert last["to_revoke"] == [Path(certificate).read_text()]
 
