@@ -158,7 +158,7 @@ def _run_on_files(
         raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
     keys = [_inspect_key(item, state_dir) for item in items]
     if len({key.path for key in keys}) != len(keys):
-        raise OptionError("keys: two items name the same file; name it once")
+        raise OptionError(f"keys: two items name the same file; {offer('name it once', 'correct')}")
 
     warnings: list[str] = []
     if task.step == protocol.INSPECT.name:

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
@@ -63,7 +64,7 @@ class RotationItems:
         self.rotated = {item["key"]: item for item in rotated}
         self.served = {item["key"]: item for item in served}
         if len(self.rotated) != len(rotated):
-            raise OptionError("keyops_keys: two items name the same key; name it once")
+            raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
         self._declared = {item["key"]: item for item in keys if item.get("key") in self.rotated}
 
     def _convert(self, keys: list[DeclaredKey], module: str, issuer: object = None) -> list[Any]:
