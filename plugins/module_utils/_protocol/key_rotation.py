@@ -80,6 +80,8 @@ class CurrentCertificate(TypedDict):
     issuer_id: str | None
     #: Its DER in hexadecimal.
     leaf: str | None
+    #: The file has certificates, but none for this key.
+    is_of_other_key: bool
 
 
 class InspectionRow(CurrentCertificate):

@@ -92,6 +92,7 @@ class HostFacts:
         is_switched: The key has replaced its predecessor, and the services have not been observed with it yet.
         is_delivered: The key is missing because it was delivered to its owner and then removed.
         has_public_files: Its certificate or CSR exists, so a missing key was provisioned.
+        has_other_certificate: The certificate is another key's, and not because a switch was interrupted.
         obstacle: Why the host would refuse to switch this key, with the remedy.
     """
 
@@ -104,6 +105,7 @@ class HostFacts:
     is_switched: bool = False
     is_delivered: bool = False
     has_public_files: bool = False
+    has_other_certificate: bool = False
     obstacle: str | None = None
 
 

@@ -62,7 +62,7 @@ class KeyPlan:
         reasons: Why the key or its certificate is due.
         generated: When the key was generated, if that is known.
         problem: Why the key cannot proceed, with the remedy. The step is then ``NONE``.
-        is_urgent: The key in use is banned, or clients reject its certificate, so waiting is a failure.
+        is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
         renews_successor: The successor's certificate is from another issuer than the desired one.
     """
 
@@ -99,12 +99,17 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
         key_reasons.append(Reason("its certificate is revoked"))
     certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
+    if host.has_other_certificate and not options.can_certify:
+        futility = f"No service can load the two. {_offer_manual_certificate(options)}"
+        certificate_reasons.append(
+            Reason(f"{options.certificate} is the certificate of another key", futility=futility)
+        )
     has_expired = host.certificate is not None and host.certificate.end <= criteria.now
     plan = KeyPlan(
         state="current",
         reasons=(*key_reasons, *certificate_reasons),
         generated=generated,
-        is_urgent=has_expired or is_revoked or banned is not None,
+        is_urgent=has_expired or is_revoked or host.has_other_certificate or banned is not None,
     )
 
     if host.is_switched:
@@ -164,11 +169,15 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
     if plan.is_urgent:
         return replace(plan, problem=CertificateRefused(". ".join(messages)))
     if options.certificate and host.certificate is None:
-        messages.append(
-            f"{options.key}: {options.certificate} has no certificate of this key. Install one, or set request and "
-            "issuer in keyops_keys"
-        )
+        remedy = _offer_manual_certificate(options)
+        messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
     return replace(plan, warnings=tuple(messages))
+
+
+def _offer_manual_certificate(options: KeyOptions) -> str:
+    """Return the remedy for a key without a certificate, for which the run cannot obtain one."""
+    remedy = offer("Install a certificate of this key", "certify", key=options.key)
+    return f"{remedy}, or set request and issuer in keyops_keys"
 
 
 def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:

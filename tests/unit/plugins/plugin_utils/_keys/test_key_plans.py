@@ -80,6 +80,15 @@ def test_a_key_that_stays_gets_only_a_certificate():
     assert "lacks request or issuer" in str(plan(facts(), 60, replace(reusing, can_certify=False)).problem)
 
 
+def test_a_key_may_wait_for_a_manual_certificate_but_not_beside_that_of_another_key():
+    manual = replace(OPTIONS, can_certify=False)
+    assert plan(facts(certificate=None), 1, manual).problem is None
+
+    mismatched = facts(certificate=None, has_other_certificate=True)
+    assert "Install a certificate of this key" in str(plan(mismatched, 1, manual).problem)
+    assert plan(mismatched, 1).step is NextStep.CERTIFY
+
+
 def test_records_decide_the_age_and_the_file_only_without_them():
     touched = facts(file_time=day(20))
     assert plan(touched, 21, before=day(10)).state == "current"
