@@ -31,8 +31,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     HostCsr,
+    PredictedKey,
     evaluate_current_certificate,
     list_warnings,
+    predict_csr,
     read_host_csr,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
@@ -51,7 +53,7 @@ class CertificatePlan:
     Attributes:
         item: The item's options.
         inspection: The files that the host has reported.
-        csr: The host's CSR. It is None in check mode if a real run would have created it.
+        csr: The host's CSR. It is None in check mode if a real run would have created it, and its content is unknown.
         current_certificate: The host's current certificate, if any.
         problem: Why the item needs a new certificate; empty if the current one is kept.
         new_certificate: The validated new certificate, if any.
@@ -113,13 +115,20 @@ class CertificatePlan:
         return {"request": csr_pem, "replaces": self.item["replaces"]}
 
 
-def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presume_requests: bool) -> CertificatePlan:
+def build_plan(
+    item: KeyItem,
+    inspection: InspectionRow,
+    check_mode: bool,
+    presume_requests: bool,
+    predicted: PredictedKey | None = None,
+) -> CertificatePlan:
     """Decide whether a key keeps its current certificate or needs a new one, before any CA is called.
 
     Args:
         item: The key's entry in the option ``keys`` of the module key_certificate.
         inspection: The CSR and the certificate files that the host has reported for the key.
         presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs from ``item``.
+        predicted: In check mode, the key for which a real run would have written a new CSR.
 
     Raises:
         OptionError, FileMissing: The CSR is missing, or differs from the item.
@@ -128,7 +137,11 @@ def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presu
     if check_mode or item["issuer"]:
         inspection = {**inspection, "issued": ""}
 
-    csr = read_host_csr(item, inspection, check_mode, presume_requests)
+    if predicted:
+        inspection = {**inspection, "key_id": predicted.key_id or "", "newer": True}
+        csr = predict_csr(item, predicted)
+    else:
+        csr = read_host_csr(item, inspection, check_mode, presume_requests)
     current, problem = evaluate_current_certificate(csr, inspection, item)
     warnings: tuple[str, ...] = ()
     if csr and current and not problem:
@@ -253,7 +266,7 @@ def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None) -
         row["key_id"] = plan.csr.content.key_id
         row["usage"] = plan.csr.usage
         if plan.csr.content.challenge_password is None:
-            row["request"] = plan.csr.pem
+            row["request"] = plan.csr.pem or None
     return row
 
 

@@ -41,6 +41,15 @@ except ImportError as error:
 
 
 @dataclass(frozen=True)
+class PredictedKey:
+    """In check mode, the key of a CSR that a real run would have written. Nothing is known about a new key."""
+
+    key_id: str | None = None
+    algorithm: str | None = None
+    usage: str | None = None
+
+
+@dataclass(frozen=True)
 class HostCsr:
     """A host's CSR, and the usage of its key."""
 
@@ -112,16 +121,14 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
     return HostCsr(csr_pem, content, usage)
 
 
-def presume_key(item: KeyItem, inspection: InspectionRow, key_id: str | None) -> InspectionRow:
-    """Return the host's report without a CSR for any other key than this one, because a real run would replace it.
-
-    ``key_id`` is None for a key that the run would generate.
-    """
-    if key_id and inspection["request"]:
-        content, _algorithm = _parse_csr(inspection["request"], item["path"])
-        if content.key_id == key_id:
-            return inspection
-    return {**inspection, "request": "", "key_id": key_id or ""}
+def predict_csr(item: KeyItem, key: PredictedKey) -> HostCsr | None:
+    """Return the CSR that a real run would have written, without its PEM; None if its content is not known yet."""
+    usage = item["usage"] or key.usage
+    has_names = bool(item["subject"] or item["subject_alt_name"])
+    if not (key.key_id and key.algorithm and usage and has_names):
+        return None
+    content = csr_profiles.build_desired_content(_add_unset_challenge_password(item), usage, key.key_id, key.algorithm)
+    return HostCsr("", content, usage)
 
 
 def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
@@ -125,6 +125,28 @@ def explain_moved_keys(outcome: PassResult, staged_paths: Collection[str]) -> No
             result = outcome.steps["requested"]
             message = f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}"
             result["msg"] = result.get("msg", "").replace(error["message"], message)
+
+
+def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[str]) -> dict[str, ErrorRow]:
+    """Return a new error for each staged key that private_key has refused because it differs from its item.
+
+    The remedies of private_key are for a key in use, and a rotation would find no key to replace.
+    """
+    outdated = {}
+    for path, error in errors.items():
+        if path in staged_paths and error["class"] == KeyExists.__name__:
+            remedy = offer("Remove this unused key, and run again", "remove_file", path=path)
+            message = f"{path}: an unfinished run has generated this key with other options. {remedy}"
+            outdated[path] = build_error_row(KeyExists(message))
+    return outdated
+
+
+def explain_outdated_keys(outcome: PassResult, staged_paths: Collection[str]) -> None:
+    """Reword the failure for each staged key that differs from its item."""
+    result = outcome.steps["generated"]
+    for path, error in find_outdated_keys(outcome.errors, staged_paths).items():
+        if "msg" in result:
+            result["msg"] = result["msg"].replace(outcome.errors[path]["message"], error["message"])
 
 
 def report_final_paths(step_results: Mapping[str, TaskResult], staged_paths: Mapping[str, str]) -> None:

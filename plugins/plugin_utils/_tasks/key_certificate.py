@@ -52,11 +52,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
-    current_certificates,
     issuers,
     issuing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
@@ -88,14 +88,13 @@ _UNINSTALLED_FIELDS = {"path": str, **uninstalled_certificates.FIELDS}
 def run(
     task: ControllerTask[protocol.Options],
     inspection: HostReply[None, protocol.InspectionRow] | None = None,
-    predicted_keys: Mapping[str, str | None] | None = None,
+    predicted_keys: Mapping[str, PredictedKey] | None = None,
 ) -> TaskResult:
     """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
         inspection: The host's report of its CSRs and certificates, if the caller has just received it.
-        predicted_keys: In check mode, by the path of each CSR that a real run would have written, its key's ID. None
-            stands for a new key.
+        predicted_keys: In check mode, by the path of each CSR that a real run would have written, its key.
 
     Raises:
         OptionError: An issuer's settings are malformed; nothing was changed.
@@ -165,20 +164,21 @@ def _plan_item(
     task: ControllerTask[protocol.Options],
     item: protocol.KeyItem,
     inspection: protocol.InspectionRow,
-    predicted_keys: Mapping[str, str | None],
+    predicted_keys: Mapping[str, PredictedKey],
 ) -> CertificatePlan:
     """Decide whether a key needs a new certificate, and from where; the plan has an error if it cannot get one."""
     plan = CertificatePlan(item, inspection, None, None, "", error=inspection["error"])
     if plan.error:
         return plan
+    predicted = predicted_keys.get(item["path"])
     try:
-        if item["path"] in predicted_keys:
-            inspection = current_certificates.presume_key(item, inspection, predicted_keys[item["path"]])
-        plan = certificate_plans.build_plan(item, inspection, task.check_mode, task.params["presume_requests"])
+        plan = certificate_plans.build_plan(
+            item, inspection, task.check_mode, task.params["presume_requests"], predicted
+        )
         plan = _reuse_earlier_order(task, plan)
         if not task.check_mode:
             certificate_plans.require_certificate_source(plan)
-        warnings = _check_foreign_certificate(task, plan)
+        warnings = _check_foreign_certificate(task, plan, predicted)
     except VaultError:  # it affects all keys
         raise
     except KeyopsError as error:
@@ -197,7 +197,9 @@ def _reuse_earlier_order(task: ControllerTask[protocol.Options], plan: Certifica
     return certificate_plans.use_uninstalled_certificate(plan, certificate)
 
 
-def _check_foreign_certificate(task: ControllerTask[protocol.Options], plan: CertificatePlan) -> list[str]:
+def _check_foreign_certificate(
+    task: ControllerTask[protocol.Options], plan: CertificatePlan, predicted: PredictedKey | None
+) -> list[str]:
     """Check that a certificate file may be overwritten, if another tool put a different key's valid certificate there.
 
     The central key archive must show that this other key was once at this item's key path or URI; otherwise the path of
@@ -210,7 +212,8 @@ def _check_foreign_certificate(task: ControllerTask[protocol.Options], plan: Cer
     item = plan.item
     other = plan.current_certificate
     has_installation_note = bool(plan.inspection["asked"])
-    if plan.csr is None or other is None or has_installation_note or other.facts.key_id == plan.csr.content.key_id:
+    key = plan.csr.content if plan.csr else predicted
+    if key is None or other is None or has_installation_note or other.facts.key_id == key.key_id:
         return []
 
     description = (

@@ -54,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_warnings, first_certificates, isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass, KeysHeld
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import (
@@ -122,7 +123,9 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     items = list_items_by_module(task.params)
     host = start_pass(task, items)
     if task.check_mode:  # key_certificate finds the same mistakes
-        return host, run_steps(task, host, _MISTAKES), []
+        outcome = run_steps(task, host, _MISTAKES)
+        _check_staged_keys(task, outcome)
+        return host, outcome, []
 
     locations = [item["key"] for item in items["private_key"]]
     expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
@@ -134,6 +137,25 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
         return host, run_steps(task, host, _MISTAKES), []
     except KeysHeld as interruption:
         return _provision_around(task, interruption.held, issuer_errors, staged_paths)
+
+
+def _check_staged_keys(task: _Task, outcome: PassResult) -> None:
+    """In check mode, add a failure for each new key that an earlier run has staged with other options."""
+    if outcome.fatal:
+        return
+    items = list_items_by_module(task.params)
+    new_keys = _list_new_keys(outcome.steps["generated"]).difference(outcome.errors)
+    candidates = [item for item in first_certificates.list_candidates(items, ()) if item["key"] in new_keys]
+    staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
+    if not staged_paths:
+        return
+
+    host = start_pass(task, first_certificates.stage_items(items, staged_paths))
+    host.exclude_keys([item["key"] for item in items["private_key"]])  # that leaves the staged paths
+    generated = _run_module(task, host, "private_key", private_key.run)
+    errors = first_certificates.find_outdated_keys(generated.errors, staged_paths.values())
+    if errors:
+        outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
 
 
 def _provision_around(
@@ -157,6 +179,7 @@ def _provision_around(
     host.next_request["directories"] = sorted({os.path.dirname(os.path.dirname(path)) for path in to_stage.values()})
     outcome = run_steps(task, host, _MISTAKES)
     first_certificates.explain_moved_keys(outcome, to_stage.values())
+    first_certificates.explain_outdated_keys(outcome, to_stage.values())
     if errors:
         outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
 
@@ -249,16 +272,18 @@ def _list_new_keys(generated: TaskResult) -> set[str]:
     return {row["key"] for row in generated.get("results", ()) if row["action"] in ("created", "replaced")}
 
 
-def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Collection[str]) -> dict[str, str | None]:
-    """Return, by the path of each CSR that a real run would write, the ID of its key; None for a new key."""
-    changed = {row["key"]: row["key_id"] for row in requested.get("results", ()) if row["changed"]}
-    key_ids: dict[str, str | None] = {}
+def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Collection[str]) -> dict[str, PredictedKey]:
+    """Return, by the path of each CSR that a real run would write, its key."""
+    # A CSR that only gets another mode or owner is returned in its row.
+    rewritten = {row["key"]: row for row in requested.get("results", ()) if row["changed"] and not row["request"]}
+    keys = {}
     for item in host.items["csr"]:
         if item["key"] in new_keys:
-            key_ids[item["path"]] = None
-        elif item["key"] in changed:
-            key_ids[item["path"]] = changed[item["key"]]
-    return key_ids
+            keys[item["path"]] = PredictedKey()
+        elif item["key"] in rewritten:
+            row = rewritten[item["key"]]
+            keys[item["path"]] = PredictedKey(row["key_id"], row["algorithm"], row["usage"])
+    return keys
 
 
 def _run_archive(task: _Task, host: HostPass, new_keys: Collection[str] = ()) -> IsolatedResult:
@@ -267,7 +292,7 @@ def _run_archive(task: _Task, host: HostPass, new_keys: Collection[str] = ()) ->
     return _run_module(task, host, "key_archive", entry, (host.take_inspection("key_archive"),))
 
 
-def _run_certification(task: _Task, host: HostPass, predicted_keys: Mapping[str, str | None]) -> IsolatedResult:
+def _run_certification(task: _Task, host: HostPass, predicted_keys: Mapping[str, PredictedKey]) -> IsolatedResult:
     """Run the module key_certificate. It isolates the keys itself, and a repetition would order certificates twice."""
     items = host.items["key_certificate"]
     if not items:
