@@ -64,6 +64,7 @@ class Verdict:
         problem: Why the certificate is refused, or None if it may be used.
         needs_revocation: The certificate is refused, but it is for the successor and has not expired. No other is
             ordered until the operator removes the file.
+        not_before, not_after: The validity period of a certificate that may be used.
     """
 
     digest: str
@@ -71,6 +72,8 @@ class Verdict:
     warnings: tuple[str, ...] = ()
     der: bytes = b""
     needs_revocation: bool = False
+    not_before: str | None = None
+    not_after: str | None = None
 
 
 def validate(
@@ -115,7 +118,15 @@ def validate(
     chain_end = ca_replies.find_chain_expiry(certificate.parts)
     if item["issuer_id"] is None and chain_end and times.parse(chain_end) <= times.now():
         return Verdict(file["digest"], f"{path}: a CA certificate in its chain has expired at {chain_end}")
-    return Verdict(file["digest"], None, tuple(warnings), certificate.facts.der)
+    description = certificate.description
+    return Verdict(
+        file["digest"],
+        None,
+        tuple(warnings),
+        certificate.facts.der,
+        not_before=description["not_before"],
+        not_after=description["not_after"],
+    )
 
 
 def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: KeyItem) -> SuccessorCertificate:

@@ -13,7 +13,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
     IssuerRefused,
     KeyopsError,
 )
@@ -48,7 +47,8 @@ def prepare(state: RotationState, modules: Modules) -> None:
             _evaluate_tasks(state, key)
         elif key.key not in state.prepared:
             lists[key.key] = rotation_steps.build_lists(state, key)
-    _check_before_spending(state, modules, lists)
+    ready = [key.key for key in state.select(NextStep.SWITCH)]
+    check_before_spending(state, modules, lists, ready)
     keys = state.list_open(lists)
     if not keys:
         return
@@ -73,17 +73,6 @@ def prepare(state: RotationState, modules: Modules) -> None:
     state.end_step(keys)
 
 
-def predict_missing_certificates(state: RotationState) -> None:
-    """In check mode, stop the keys that cannot wait although only the operator can certify their successors."""
-    if not state.check_mode:
-        return
-    for key in state.select(NextStep.PREPARE, NextStep.DISCARD):
-        if key.plan.is_urgent and state.needs_operator(key.key):
-            remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
-            message = f"The old key would stay in use, although {key.plan.describe_reasons()}, because it has no issuer"
-            state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
-
-
 def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
     items: ModuleLists = {module: [] for module in (*_MODULES, "key_services")}
     for key_lists in lists:
@@ -103,13 +92,19 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
 
 
-def _check_before_spending(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:
-    """Stop the keys whose issuer, recovery groups or task files are known to be unusable."""
+def check_before_spending(
+    state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()
+) -> None:
+    """Stop the keys whose issuer, recovery groups or task files are known to be unusable.
+
+    Args:
+        ready: The keys whose successors have their certificates.
+    """
     orders = []
     owners = {}
     for key, key_lists in lists.items():
         # A successor that is ready needs no issuer; key_certificate checks that if its CSR has changed.
-        if state.planned[key].plan.step is not NextStep.SWITCH:
+        if key not in ready:
             for item in key_lists.get("key_certificate", ()):
                 orders.append(item)
                 owners[item["key"]] = key
@@ -140,9 +135,9 @@ def _require(state: RotationState, keys: Collection[str], check: Callable[[], No
 def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> None:
     """Note where the keys are that the vault still expects at a successor's path, so that none is reported as lost.
 
-    A run that was killed or overtaken between a switch and its notes leaves that.
+    A run that was killed or overtaken between a switch and its notes leaves that, and so does a restored vault.
     """
-    if state.vault is None or state.check_mode:
+    if state.vault is None:
         return
     expected = lost_keys.find_expected_keys(state.vault, state.host, [], state.expected)
     state.expected = expected.on_host
@@ -153,7 +148,9 @@ def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> N
         expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id
-    if moved:
+    if moved and state.check_mode:
+        state.expected = {path: key_id for path, key_id in expected.on_host.items() if key_id not in moved.values()}
+    elif moved:
         state.warnings += lost_keys.record_locations(state.vault, state.host, moved, expected)
         state.expected = None
 

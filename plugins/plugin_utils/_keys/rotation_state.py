@@ -112,9 +112,13 @@ class RotationState:
     def plan(self, keys: Iterable[str]) -> None:
         """Plan the keys from their latest inspection."""
         inspected = [self._describe(key) for key in self.list_open(keys)]
-        criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
-        for planned in planned_keys.plan_all(inspected, criteria, self.vault, self.host, self.hosts):
+        for planned in self.build_plans(inspected):
             self.planned[planned.key] = planned
+
+    def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
+        """Return the plans of these keys, without keeping them."""
+        criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
+        return planned_keys.plan_all(inspected, criteria, self.vault, self.host, self.hosts)
 
     def accept_plans(self, keys: Iterable[str]) -> None:
         """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""

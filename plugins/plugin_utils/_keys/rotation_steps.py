@@ -115,6 +115,12 @@ def _run_rotation(state: RotationState, modules: Modules, keys: Sequence[str], g
     return rows
 
 
+def continue_after_discarding(state: RotationState) -> None:
+    """Make each key whose successor is to be discarded get another, even if its reason no longer applies."""
+    key_ids = {str(key.row["key_id"]) for key in state.select(NextStep.DISCARD)}
+    state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
+
+
 def discard(state: RotationState, modules: Modules) -> None:
     """Remove the successors that must not be used. A decryption key is archived first, so that it can be removed."""
     planned = [key for key in state.select(NextStep.DISCARD) if key.key not in state.discarded]
@@ -137,9 +143,6 @@ def discard(state: RotationState, modules: Modules) -> None:
         row = state.planned[location].row
         if row["next"] not in unsealed:
             removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
-    # The rotation continues with another successor, even if its reason no longer applies.
-    key_ids = {str(key.row["key_id"]) for key in planned}
-    state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
     state.begin_step(keys)
     _remove(state, modules, removals)
     state.end_step(keys)

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     isolation,
     required_archives,
     rotation_peers,
+    rotation_predictions,
     rotation_preparation,
     rotation_progress,
     rotation_results,
@@ -147,7 +148,9 @@ def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False)
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.finish(state, modules)  # 2
-    rotation_preparation.predict_missing_certificates(state)
+    rotation_steps.continue_after_discarding(state)
+    if state.check_mode:
+        rotation_predictions.stop_failing_keys(state, modules)
     rotation_steps.discard(state, modules)  # 3
     rotation_preparation.prepare(state, modules)  # 4
     rotation_steps.switch(state, modules)  # 5
