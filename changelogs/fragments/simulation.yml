@@ -10,4 +10,5 @@ bugfixes:
   - rotate role - no longer succeeds with a successor from an earlier run that is itself due, or whose chain has expired.
   - rotate role - does not activate a certificate that you obtained by hand if its chain has expired.
   - rotate role - says how to go on if a successor can no longer be archived.
+  - agents playbook - names the former agents who have shares of a key whose destruction is unfinished.
   - rotate role - ``--check`` predicts the failure for a banned or expired key whose new certificate you obtain by hand.

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     ArchiveRefusal,
+    FileMissing,
     ForeignCertificateRefused,
     KeyNotFound,
     OptionError,
@@ -175,7 +176,12 @@ def _build_evidence_subject(
     if facts is None:
         return None
     certificate_paths = [item["certificate"]] if item["certificate"] else []
-    certificates = evidences.read_named_certificates(certificate_paths)
+    try:
+        certificates = evidences.read_named_certificates(certificate_paths)
+    except FileMissing as error:
+        correct = offer("correct the path", "correct")
+        provision = offer("have the key certified with the playbook provision", "run", playbook="provision")
+        raise FileMissing(f"{error}; {correct}, or {provision}") from error
     return evidences.KeyToExamine(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 

@@ -40,7 +40,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import DAMAGED, NO_QUORUM
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
+    APPROVED_FOR_DESTRUCTION,
+    DAMAGED,
+    NO_QUORUM,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -185,7 +189,7 @@ class _AgendaBuilder:
         self.agenda.problems += blocked_problems + unlisted_problems
         if blocked_problems:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
-        self.agenda.notes = unlisted_notes + self._describe_written_off()
+        self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
 
         for change in changes:
             self.agenda.plan.append(change.describe())
@@ -248,6 +252,19 @@ class _AgendaBuilder:
 
         names = ", ".join(sorted(former_names))
         return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
+
+    def _describe_condemned(self) -> list[str]:
+        """Return a list with one message if former agents may have shares of keys whose destruction is unfinished."""
+        former_names: set[str] = set()
+        for status in self._survey.keys.values():
+            if status.obstacle == APPROVED_FOR_DESTRUCTION:
+                recorded = records.list_agents(status.key.revisions)
+                former_names.update(agent.name for agent in recorded if not self._survey.roster.find(agent))
+        if not former_names:
+            return []
+
+        names = ", ".join(sorted(former_names))
+        return [f"Until their destruction is completed, some keys may keep the shares of the former agents {names}."]
 
     def _select_changeable_revisions(self) -> ValidRevisions:
         """Return the current revisions of the archive records to which a change of recovery agents applies.
