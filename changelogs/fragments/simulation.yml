@@ -11,4 +11,5 @@ bugfixes:
   - rotate role - does not activate a certificate that you obtained by hand if its chain has expired.
   - rotate role - says how to go on if a successor can no longer be archived.
   - agents playbook - names the former agents who have shares of a key whose destruction is unfinished.
+  - rotate role - no longer splits a decryption key that several hosts share and that the vault does not have yet.
   - rotate role - ``--check`` predicts the failure for a banned or expired key whose new certificate you obtain by hand.

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
     from cryptography import x509
@@ -71,10 +72,11 @@ def explain(records: Records, certificates: Sequence[x509.Certificate], ca_direc
         names.append(f"serial {certificate.serial_number:x} ({escape_controls(certificate.subject.rfc4514_string())})")
     if len(certificates) > _MAX_NAMED:
         names.append(f"{len(certificates) - _MAX_NAMED} more")
+    remedy = offer("copy the last published CRL to", "restore_crl", path=ca_directory)
     return (
         f"No CRL is signed, because it would make revoked certificates valid again: the vault notes the revocation of "
-        f"{', '.join(names)}, which the CA's records lack. Restore {records.path} from a backup, or copy the last "
-        f"published CRL to {ca_directory}, and run again. If both are lost, revoke each certificate again: repeat the "
+        f"{', '.join(names)}, which the CA's records lack. Restore {records.path} from a backup, or {remedy} "
+        f"{ca_directory}, and run again. If both are lost, revoke each certificate again: repeat the "
         f"playbook compromise for its key, or give {records.path}/noted/SERIAL.pem to the module "
         "revoked_certificates. If a note is forged or mistaken, rename that file to SERIAL.dismissed"
     )

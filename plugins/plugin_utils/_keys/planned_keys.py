@@ -66,12 +66,17 @@ class InspectedKey:
 
 @dataclass(frozen=True)
 class PlannedKey:
-    """One key with its plan, and the plan for its predecessors."""
+    """One key with its plan, and the plan for its predecessors.
+
+    Attributes:
+        has_record: Whether the vault has an archive record of the key.
+    """
 
     inspected: InspectedKey
     plan: KeyPlan
     old: list[OldKeyRow]
     warnings: list[str]
+    has_record: bool
 
     @property
     def key(self) -> str:
@@ -186,7 +191,7 @@ def _plan(key: InspectedKey, records: KeyRecords, sharers: Sharers | None, crite
     warnings = list(plan.warnings)
     if not key.is_delivered:
         warnings.extend(predecessor_plans.list_warnings(row, records))
-    return PlannedKey(key, plan, old, warnings)
+    return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
 
 
 def _build_host_facts(key: InspectedKey) -> HostFacts:

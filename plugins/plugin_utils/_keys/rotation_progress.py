@@ -94,6 +94,7 @@ class Progress:
     Attributes:
         results: The rows of key_rotation_info, as the run has first found the keys.
         key_ids: For each ID that the user has named, whether the host or the vault knows it.
+        unrecorded: The due decryption keys of which the vault had no record when the run began.
         fresh_key_ids: The successors that this run has generated.
         removed: The old keys that this run has removed.
         retries: The groups of rejected keys that have yet to be tried apart from the others.
@@ -107,6 +108,7 @@ class Progress:
     key_ids: dict[str, bool] = field(default_factory=dict)
     lost: str | None = None
     keys: dict[str, KeyProgress] = field(default_factory=dict)
+    unrecorded: list[str] = field(default_factory=list)
     fresh_key_ids: list[str] = field(default_factory=list)
     removed: list[OldKeyRow] = field(default_factory=list)
     retries: list[list[str]] = field(default_factory=list)

@@ -234,7 +234,8 @@ def _list_unarchived_decryption_keys(state: RotationState) -> list[str]:
         key = row["key"]
         if row["state"] != "due" or row["usage"] not in NONSIGNING or state.progress.of(key).is_stopped:
             continue
-        if not (state.items.is_archived(key) or state.items.rotated[key]["split_shared"]):
+        is_in_vault = state.items.is_archived(key) and key not in state.progress.unrecorded
+        if not (is_in_vault or state.items.rotated[key]["split_shared"]):
             key_ids.append(str(row["key_id"]))
     return key_ids
 
@@ -252,7 +253,8 @@ def _compare_with_peers(state: RotationState, peers: Peers) -> None:
 def _refuse_uncompared(state: RotationState, key_ids: Collection[str]) -> None:
     """Stop the decryption keys that a host of a later batch may share. In the user's own play, only warn."""
     for row in state.progress.results:
-        if row["key_id"] not in key_ids:
+        # A key that is archived in this run is in the vault by the time of a later batch, which then refuses.
+        if row["key_id"] not in key_ids or state.items.is_archived(row["key"]):
             continue
         message = (
             f"{row['key']} is not archived, so it is unknown whether a host of a later batch decrypts with it too. "

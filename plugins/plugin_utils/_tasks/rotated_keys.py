@@ -48,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey, depends_on_sharing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_calls import Overtaken, RotationCalls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_inspections import Inspections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_items import ModuleLists, RotationItems
@@ -179,6 +179,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         key_rotation_info.require_vault(task, [key.row for key in planned])
     state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
     progress.results = [key.build_result_row() for key in planned]
+    progress.unrecorded = [key.key for key in planned if depends_on_sharing(key) and not key.has_record]
     reply = state.inspections.build_reply(keys)
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
 
