@@ -10,6 +10,10 @@ import random
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+#: Faults hide where several things happen to the same object, so these choices often stay what they were last.
+_STICKY_CHOICES = ("host", "item", "key")
+_STICKINESS = 0.5
+
 
 class NotApplicable(Exception):
     """A step cannot be taken in the world's current state. It has changed nothing."""
@@ -40,11 +44,17 @@ class Choices:
         made: By name, each choice as it is written in the command.
     """
 
-    def __init__(self, chance: random.Random | None = None, given: Mapping[str, str] | None = None) -> None:
-        """Draw the choices with ``chance``, or else take those that are ``given``."""
+    def __init__(
+        self,
+        chance: random.Random | None = None,
+        given: Mapping[str, str] | None = None,
+        latest: Mapping[str, str] | None = None,
+    ) -> None:
+        """Draw the choices with ``chance``, or else take those that are ``given``. ``latest`` has earlier steps'."""
         self.made: dict[str, str] = {}
         self._chance = chance
         self._given = given or {}
+        self._latest = latest or {}
 
     def one(self, name: str, options: Iterable | Mapping) -> object:
         """Choose one of the options. Those of a mapping are written as their keys.
@@ -55,11 +65,17 @@ class Choices:
         if not isinstance(options, Mapping):
             options = {getattr(option, "name", option): option for option in options}
         by_label = {str(label): option for label, option in options.items()}
-        label = self._chance.choice(list(by_label)) if self._chance and by_label else self._given.get(name)
+        label = self._draw(name, list(by_label)) if self._chance and by_label else self._given.get(name)
         if label not in by_label:
             raise NotApplicable(name)
         self.made[name] = label
         return by_label[label]
+
+    def _draw(self, name: str, labels: list[str]) -> str:
+        can_stick = name in _STICKY_CHOICES and self._latest.get(name) in labels
+        if can_stick and self._chance.random() < _STICKINESS:
+            return self._latest[name]
+        return self._chance.choice(labels)
 
     def maybe(self, name: str, options: Iterable | Mapping, probability: float) -> object:
         """Choose one of the options with this probability, and otherwise None. Shrinking tries None."""

@@ -60,9 +60,11 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
 
     def take_steps(simulation: Simulation, result: Result) -> None:
         take_step(simulation, "fleet", Choices(chance), result)
+        latest: dict[str, str] = {}
         while len(result.commands) <= length:
             (name,) = chance.choices(list(weights), list(weights.values()))
-            take_step(simulation, name, Choices(chance), result)
+            take_step(simulation, name, Choices(chance, latest=latest), result)
+            latest.update(result.commands[-1].arguments)
         take_step(simulation, "repair", Choices(chance), result)
 
     return _simulate(take_steps, playbooks.play, Clock(), parent)

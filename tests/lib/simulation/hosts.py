@@ -33,6 +33,7 @@ class Host:
         items: By the name of each key, its item of ``keyops_keys``.
         variables: The host's other variables.
         is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
+        boots: How often it was installed or rebooted.
         disk: Everything that a backup has and a reinstallation erases.
     """
 
@@ -44,6 +45,7 @@ class Host:
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
         self.variables: dict = {}
+        self.boots = 0
         self.is_reachable = True
         self.is_out_of_service = False
         self.manager = services.Manager(directory / "services")
@@ -51,6 +53,7 @@ class Host:
 
     def install(self) -> None:
         """Erase the disk, and install the services without starting them."""
+        self.boots += 1
         for directory in (self.disk, self.manager.directory):
             if directory.exists():
                 shutil.rmtree(directory)
@@ -88,6 +91,9 @@ class Host:
             item["passphrase"] = services.PASSPHRASE
         elif name == "shop":
             item.update(key=item["certificate"], rotation_dir=str(self.disk / "rotation"))
+        elif name == "smime":
+            item.update(usage="signature", regenerate="never")
+            item["request"]["extended_key_usage"] = ["emailProtection"]
         elif name == "partner":
             item["issuer"] = False
         elif name == "www":
@@ -112,7 +118,7 @@ class Host:
     def declares_directory_of(self, path: str) -> bool:
         """Return whether a file is in the directory of a declared key, where the product must look for evidence."""
         directory = Path(path).parent
-        items = [item for item in self.items.values() if item["usage"] == "authentication" or item["key"] == path]
+        items = [item for item in self.items.values() if item["usage"] != "key_agreement" or item["key"] == path]
         return any(Path(item["key"]).parent == directory for item in items)
 
     def list_present_items(self) -> dict[str, dict]:
@@ -152,6 +158,7 @@ class Host:
 
     def reboot(self) -> None:
         """Restart every service that has keys."""
+        self.boots += 1
         for name in self.manager.list_names():
             if self.manager.read(name).files:
                 self.manager.load(name, is_restart=True)

@@ -14,6 +14,7 @@ def record(step: Transition) -> None:
     """Update the ledger after a run and its checks."""
     told = step.ledger.told
     told.revocations.update(step.after.revoked - step.before.revoked)
+    _record_stopped_services(step)
     if step.is_success_of("provision"):
         _record_declared_keys(step)
     if step.is_success_of("compromise"):
@@ -25,6 +26,17 @@ def record(step: Transition) -> None:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
         step.ledger.recovered_files.update(step.after.files.get(path, b"") for path in step.list_changed_files())
+
+
+def _record_stopped_services(step: Transition) -> None:
+    stopped = step.ledger.stopped_services
+    for host in step.world.hosts:
+        for name in host.items:
+            served = str(host.manager.get_served_path(name))
+            if served in step.after.files:
+                stopped.pop((host, name), None)
+            elif served in step.before.files and not step.is_mistyped:
+                stopped[host, name] = host.boots
 
 
 def _record_declared_keys(step: Transition) -> None:

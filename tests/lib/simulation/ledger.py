@@ -127,6 +127,7 @@ class Ledger:
         keys: By key ID, in the order of creation.
         forgotten_holds: As ``Told.holds``, those that a restored backup lacks, until the rollback is accepted.
         revoked: By serial number, each certificate that was ever on the CRL.
+        stopped_services: By host and key name, the host's ``boots`` when a run left the key's service stopped.
         recovered_files: The content of each file that a recovery has written.
         misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
     """
@@ -137,6 +138,7 @@ class Ledger:
         self.told = Told()
         self.forgotten_holds: dict[str, str] = {}
         self.revoked: dict[int, x509.Certificate] = {}
+        self.stopped_services: dict[tuple[Host, str], int] = {}
         self.recovered_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
         self._world = world
@@ -148,6 +150,11 @@ class Ledger:
         if key_id not in self.keys:
             self.keys[key_id] = Key(f"key{len(self.keys) + 1}", key_id, private_key)
         return self.keys[key_id]
+
+    def forget_lost_revocations(self) -> None:
+        """Forget the revocations of which neither the CA nor the vault has a record any more."""
+        known = self.told.revocations.union(entry.serial_number for entry in self._world.authority.read_crl() or ())
+        self.revoked = {serial: certificate for serial, certificate in self.revoked.items() if serial in known}
 
     def list_serials(self, state: State, path: str) -> list[int]:
         """Return the serial numbers of the certificates in a file."""
@@ -189,7 +196,7 @@ class Ledger:
                 self.keys[key_id].certificates[certificate.serial_number] = certificate
                 if pki.allows_signing(certificate):
                     signing.add((os.path.dirname(path), key_id))
-                elif path.endswith(".pem"):
+                if pki.allows_encryption(certificate) and path.endswith(".pem"):
                     self.keys[key_id].has_messages = True
 
         copies = []

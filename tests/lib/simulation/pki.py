@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import shutil
 from pathlib import Path
 
 from cryptography import x509
@@ -46,6 +47,11 @@ def allows_signing(certificate: x509.Certificate) -> bool:
     return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.digital_signature
 
 
+def allows_encryption(certificate: x509.Certificate) -> bool:
+    """Return whether people may encrypt to a certificate."""
+    return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.key_agreement
+
+
 def _build_usage(*bits: str) -> x509.KeyUsage:
     return x509.KeyUsage(**{bit: bit in bits for bit in _USAGE_BITS})
 
@@ -59,6 +65,7 @@ class Authority:
 
     Attributes:
         is_down: Whether the CA's host is unreachable, or the CA's key is not mounted on the controller.
+        published_crl: The last CRL before the CA's records were lost.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -68,6 +75,7 @@ class Authority:
         self.key_path = directory / "ca.key"
         self.certificate_path = directory / "ca.pem"
         self.is_down = False
+        self.published_crl = b""
         self._clock = clock
         self._root_key = generate_key()
         self._key = generate_key()
@@ -88,6 +96,11 @@ class Authority:
         elif not self.key_path.exists():
             write_key(self.key_path, self._key)
 
+    def lose_records(self) -> None:
+        """Delete the CA's records, which include its CRL."""
+        self.published_crl = self.read_crl().public_bytes(PEM)
+        shutil.rmtree(self.directory / "ca-records")
+
     def read_crl(self) -> x509.CertificateRevocationList | None:
         """Return the CA's CRL after verifying its signature, or None if it has none."""
         for path in self.directory.glob("ca-records/*/crl.pem"):
@@ -105,6 +118,14 @@ class Authority:
         builder = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False)
         if signs:
             builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+        certificate = builder.sign(self._key, hashes.SHA256())
+        return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
+
+    def issue_dual_use(self, name: str, public_key: object) -> bytes:
+        """Issue one mail certificate for both signing and encryption, and return it with the issuing CA's in PEM."""
+        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = builder.add_extension(_build_usage("digital_signature", "key_agreement"), critical=True)
+        builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.EMAIL_PROTECTION]), critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 

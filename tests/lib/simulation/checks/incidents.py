@@ -19,7 +19,7 @@ def check_compromise(step: Transition) -> Iterator[str]:
     if not step.is_success_of("compromise"):
         return
     stolen = {key.key_id: key for key in step.list_reported_keys()}
-    _require_not_presented(step.world.hosts, stolen)
+    _require_not_presented(step.world.hosts, [*stolen, *_list_exposed_successors(step, stolen)])
 
     now = step.world.clock.now()
     for key in stolen.values():
@@ -37,9 +37,28 @@ def check_stolen_keys_stay_unused(step: Transition) -> Iterator[str]:
         return
     for key, _certificate in step.list_new_certificates():
         require(key.key_id not in stolen, "4: certified again", f"{key.name} was stolen, and has a new certificate")
+    if step.run.playbook in ("provision", "rotate", "compromise"):
+        for path in _list_key_paths(step):
+            key = step.after.find_key(path)
+            is_restored = key is not None and key.key_id in stolen and step.before.find_key(path) is not key
+            require(not is_restored, "4: restored", f"the run has put a stolen key into {path}")
     if step.is_success_of("provision", "rotate"):
         _require_not_presented(step.list_hosts(), stolen)
         yield "4: a stolen key stays out of use"
+
+
+def _list_key_paths(step: Transition) -> Iterator[str]:
+    for host in step.world.hosts:
+        yield from (item["key"] for item in host.list_present_items().values())
+
+
+def _list_exposed_successors(step: Transition, stolen: Collection[str]) -> Iterator[str]:
+    """Yield the IDs of the successors that were beside a stolen key when its theft was first reported."""
+    for path in _list_key_paths(step):
+        key = step.before.find_key(path)
+        successor = step.before.find_key(f"{path}.next")
+        if key and successor and key.key_id in stolen and not step.before.vault.has(f"freezes/ban/{key.key_id}"):
+            yield successor.key_id
 
 
 def _require_not_presented(hosts: list[Host], stolen: Collection[str]) -> None:

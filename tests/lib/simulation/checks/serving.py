@@ -33,6 +33,7 @@ def check_services_after_rotation(step: Transition) -> Iterator[str]:
 
         for name, service in host.list_services().items():
             was_running = str(host.manager.get_served_path(name)) in step.before.files
+            was_running |= step.ledger.stopped_services.get((host, name)) == host.boots
             require(service.state == "active" or not was_running, "3: service", f"{name} on {host.name} is down")
 
 
@@ -57,6 +58,8 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
     key = step.after.find_key(host.items[name]["key"])
     is_matching = key is not None and key.key_id == pki.compute_key_id(chain[0].public_key())
     require(is_matching, "3: key", f"{subject} presents another key than the one in its file")
+    installed = x509.load_pem_x509_certificates(step.after.files[host.items[name]["certificate"]])
+    require(chain[0] == installed[0], "3: outdated", f"{subject} has not loaded its new certificate")
     is_revoked = chain[0].serial_number in step.ledger.revoked and _can_see_revocation(step, chain[0])
     require(not is_revoked, "3: revoked", f"{subject} presents a revoked certificate")
 

@@ -117,6 +117,12 @@ def renew_ca(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def restore_crl(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Copy the CRL that was published before the CA's records were lost into the CA's directory."""
+    Path(remedy["path"], "published.crl").write_bytes(simulation.world.authority.published_crl)
+
+
+@action
 def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Bring back the CA's key, or a missing key of a host if a backup has the one that fits its certificate."""
     world = simulation.world

@@ -98,6 +98,16 @@ def reinstall_host(simulation: Simulation, choices: Choices) -> None:
     choices.one("host", simulation.world.hosts).install()
 
 
+@step("incidents", weight=1.5)
+def lose_ca_records(simulation: Simulation, _choices: Choices) -> None:
+    """Work from a new checkout, which has the CA's key and certificate, but not its records of revocations."""
+    authority = simulation.world.authority
+    if not simulation.state.revoked:
+        raise NotApplicable
+    authority.lose_records()
+    simulation.ledger.forget_lost_revocations()
+
+
 @step("backups", weight=2)
 def back_up(simulation: Simulation, _choices: Choices) -> None:
     """Back up the vault and every host."""
@@ -141,6 +151,7 @@ def restore_vault_backup(simulation: Simulation, choices: Choices) -> None:
     copy_vault(backup.path, simulation.world.vault_path)
     ledger.forgotten_holds.update(ledger.told.holds)
     ledger.told = copy.deepcopy(backup.told)
+    ledger.forget_lost_revocations()
     simulation.notes["rollbacks"] = [simulation.world.controller]
 
 

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import os
+
 from simulation.choices import Choices
 from simulation.hosts import Host
 from simulation.player.runs import Run
@@ -15,7 +17,10 @@ from simulation.steps.registry import step
 
 @step("incidents", weight=3)
 def steal_key(simulation: Simulation, choices: Choices) -> None:
-    """Report a stolen key: usually one in use, and sometimes any that has ever existed on a host."""
+    """Report a stolen key: usually one in use, and sometimes any that has ever existed on a host.
+
+    Whoever notices the theft may first delete the key's files.
+    """
     known = simulation.list_declared_keys()
     if choices.flag("old", 0.25):
         told = {key_id for _directory, key_id in simulation.ledger.told.users}
@@ -24,7 +29,12 @@ def steal_key(simulation: Simulation, choices: Choices) -> None:
     variables = {"keyops_compromised_keys": [key.key_id], "keyops_reason": f"{key.name} is in a public backup"}
     if choices.flag("revoke_first", 0.2):
         variables["keyops_revoke_first"] = True
-    _begin(simulation, key.name, Run("compromise", variables), Manner.choose(choices))
+    is_deleted = choices.flag("deleted", 0.2)
+    manner = Manner.choose(choices)
+    for copy in simulation.state.copies:
+        if is_deleted and copy.key is key:
+            os.unlink(copy.path)
+    _begin(simulation, key.name, Run("compromise", variables), manner)
 
 
 @step("incidents", weight=1)

@@ -18,6 +18,7 @@ _MAX_KEYS_PER_HOST = 3
 #: By name, options that an operator may set in any item.
 _EDITS = {
     "algorithm": {"algorithm": "ec-p384"},
+    "regenerate": {"algorithm": "ec-p384", "regenerate": "partial_idempotence"},
     "reuse_key": {"reuse_key": True},
     "split_shared": {"split_shared": True},
     "absent": {"state": "absent"},

@@ -42,31 +42,53 @@ def adopt(simulation: Simulation, choices: Choices) -> None:
                 host.declare("legacy", item)
 
 
+@step("signing", weight=1.5)
+def declare_old_mail_key(simulation: Simulation, choices: Choices) -> None:
+    """Declare another program's mail key as a signing key, although its certificate also allows encryption."""
+    world = simulation.world
+    host = choices.one("host", [host for host in world.hosts if not any(host.keys_dir.glob("smime*"))])
+    provision = inventory.choose_provision(host, choices)
+    key = pki.generate_key()
+    item = host.add_item("smime")
+    pki.write_key(Path(item["key"]), key)
+    Path(item["certificate"]).write_bytes(world.authority.issue_dual_use("smime.example.com", key.public_key()))
+    if provision:
+        simulation.run(*provision)
+
+
 @step("outside", weight=1)
 def import_key(simulation: Simulation, choices: Choices) -> None:
-    """Import a PKCS#12 file with an old mail key, which may also have a certificate for signing."""
+    """Import a PKCS#12 file with an old mail key, or with a signing key that a second file passes off as one."""
     host = choices.one("host", simulation.world.hosts)
-    signs = choices.flag("signs", 0.3)
+    signs = choices.flag("signs", 0.4)
+    is_tried_again = signs and choices.flag("again", 0.7)
     manner = Manner.choose(choices)
     key = simulation.ledger.add_key(pki.generate_key())
-    directory = host.disk / f"old-{key.name}"
-    directory.mkdir(mode=0o700)
+    key.has_messages = not signs
+    key.signs_in_keystore = signs
+    _import_keystore(simulation, key, host, signs, manner)
+    if simulation.last.is_success_of("import_keys") and not signs:
+        simulation.ledger.told.with_owners.add(key.key_id)
 
+    if is_tried_again and simulation.last.is_success_of("import_keys"):
+        _import_keystore(simulation, key, host, False, Manner())
+
+
+def _import_keystore(simulation: Simulation, key: Key, host: Host, signs: bool, manner: Manner) -> None:
+    """Write a key with a new certificate to a PKCS#12 file in a new directory, and run ``import_keys`` for that."""
+    directory = host.disk / f"old-{key.name}-{len(key.certificates)}"
+    directory.mkdir(mode=0o700)
     chain = simulation.world.authority.issue("bob.example.com", key.private_key.public_key(), signs)
-    encryption = serialization.BestAvailableEncryption(services.PASSPHRASE.encode())
     certificate = x509.load_pem_x509_certificate(chain)
+    key.certificates[certificate.serial_number] = certificate
+    encryption = serialization.BestAvailableEncryption(services.PASSPHRASE.encode())
     content = pkcs12.serialize_key_and_certificates(b"bob", key.private_key, certificate, None, encryption)
     (directory / "bob.p12").write_bytes(content)
     (host.disk / "list.csv").touch(0o600)
     (host.disk / "list.csv").write_text(f"file,owner,password\nbob.p12,bob,{services.PASSPHRASE}\n")
 
     variables = {"keyops_import_dir": str(directory), "keyops_import_list": str(host.disk / "list.csv")}
-    key.certificates[certificate.serial_number] = certificate
-    key.has_messages = not signs
-    key.signs_in_keystore = signs
     simulation.run(Run("import_keys", {"keyops_host": host.name, **variables}), manner)
-    if simulation.last.is_success_of("import_keys") and not signs:
-        simulation.ledger.told.with_owners.add(key.key_id)
 
 
 @step("outside", weight=1.5)

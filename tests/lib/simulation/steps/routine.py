@@ -27,6 +27,9 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
     extra = choices.maybe("extra", ["api", "shop", "partner", "backup"], 0.4)
     if extra:
         web_server.add_item(extra)
+    if choices.flag("reuse_keys", 0.25):
+        for item in (*web_server.items.values(), *mail_server.items.values()):
+            item["reuse_key"] = True
     clusters = {"www": (web_server, mail_server), "mail": (mail_server, web_server)}
     shared = choices.maybe("shared", list(clusters), 0.3)
 
