@@ -72,8 +72,8 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     if keys_to_hold and not task.check_mode:
         task.log.write("hold", "success", [(key_id, "") for key_id in keys_to_hold], params["reason"])
         decisions.add_hold(task.vault, keys_to_hold, params["reason"])
-        previously_unprotected = [key_id for key_id in keys_to_hold if key_id not in reasons_by_key]
-        _require_not_being_destroyed(task, previously_unprotected)
+    previously_unprotected = [key_id for key_id in keys_to_hold if key_id not in reasons_by_key]
+    _require_not_being_destroyed(task, previously_unprotected)
 
     added = set(keys_to_hold)
     rows = [protocol.Row(key_id=key_id, changed=key_id in added) for key_id in key_ids]
@@ -85,7 +85,8 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
     marked = sorted(destroyed_archives.find_marked(task.vault, key_ids))
     if marked:
         text = f"{len(marked)} of {len(key_ids)} keys were being destroyed when the hold came: {', '.join(marked[:5])}"
-        task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in marked], text)
+        if not task.check_mode:
+            task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in marked], text)
         remedy = offer("run the audit for details", "run", playbook="audit")
         raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; {remedy}")
 

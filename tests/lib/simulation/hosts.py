@@ -115,10 +115,10 @@ class Host:
             item[action] = [service]
         self.items[name] = item
 
-    def declares_directory_of(self, path: str) -> bool:
-        """Return whether a file is in the directory of a declared key, where the product must look for evidence."""
+    def has_signing_key_beside(self, path: str) -> bool:
+        """Return whether a signing key is declared in the directory of a file."""
         directory = Path(path).parent
-        items = [item for item in self.items.values() if item["usage"] != "key_agreement" or item["key"] == path]
+        items = [item for item in self.items.values() if item["usage"] != "key_agreement"]
         return any(Path(item["key"]).parent == directory for item in items)
 
     def list_present_items(self) -> dict[str, dict]:

@@ -13,7 +13,8 @@ from simulation.checks.transition import Transition
 def record(step: Transition) -> None:
     """Update the ledger after a run and its checks."""
     told = step.ledger.told
-    told.revocations.update(step.after.revoked - step.before.revoked)
+    if not (step.fault and step.fault.has_struck):  # the vault is told after the CA
+        told.revocations.update(step.after.revoked - step.before.revoked)
     _record_stopped_services(step)
     if step.is_success_of("provision"):
         _record_declared_keys(step)

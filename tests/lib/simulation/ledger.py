@@ -52,12 +52,14 @@ class Copy:
 
     Attributes:
         shows_signing: Whether the file, or a certificate in its directory, shows that the key signs.
+        has_signing_certificate: Whether such a certificate does.
     """
 
     key: Key
     host: Host
     path: str
     shows_signing: bool
+    has_signing_certificate: bool
 
 
 @dataclass
@@ -201,8 +203,9 @@ class Ledger:
 
         copies = []
         for path, key in keys.items():
-            shows_signing = contents[path].has_signing_mark or (os.path.dirname(path), key.key_id) in signing
-            copies.append(Copy(key, host, path, shows_signing))
+            has_signing_certificate = (os.path.dirname(path), key.key_id) in signing
+            shows_signing = contents[path].has_signing_mark or has_signing_certificate
+            copies.append(Copy(key, host, path, shows_signing, has_signing_certificate))
         return copies
 
     def _parse(self, content: bytes) -> _FileContent:

@@ -46,12 +46,13 @@ def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
 
 
 def _is_predictable(real: Transition) -> bool:
-    """Return whether check mode could know of a failure: it notifies no service, and asks no CA on another host."""
+    """Return whether check mode could know of a failure: it notifies no service, and sends no CA a request."""
     if real.run.playbook in _NEVER_FAIL_IN_CHECK_MODE:
         return False
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
-    return not has_service_failed and not has_remote_ca_failed
+    has_ca_refused = "is never certified again" in real.outcome.message
+    return not (has_service_failed or has_remote_ca_failed or has_ca_refused)
 
 
 def is_repeatable(step: Transition) -> bool:

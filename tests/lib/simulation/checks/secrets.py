@@ -16,16 +16,22 @@ from simulation.ledger import Key
 
 
 def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
-    """Require that no key was sealed although its host or the vault had evidence that it signs."""
+    """Require that no key was sealed although its host or the vault had evidence that it signs.
+
+    The product reads the key's own file and directory, and the certificates beside the host's declared signing keys.
+    """
     signing = set()
     for copy in step.before.copies + step.after.copies:
-        if copy.shows_signing and copy.host.declares_directory_of(copy.path):
-            signing.add((copy.host.name, copy.key.key_id))
+        if copy.shows_signing:
+            signing.add((copy.host.name, copy.path, copy.key.key_id))
+        if copy.has_signing_certificate and copy.host.has_signing_key_beside(copy.path):
+            signing.add((copy.host.name, None, copy.key.key_id))
     for key_id, revisions in step.after.vault.records.items():
         for record in revisions:
             sealed_key = f"sealed/{record['sealed_key']}"
             if sealed_key in step.after.vault.objects and sealed_key not in step.before.vault.objects:
-                has_evidence = (record["host"], key_id) in signing or f"signing/{key_id}" in step.before.vault.objects
+                has_evidence = any((record["host"], path, key_id) in signing for path in (record["place"], None))
+                has_evidence |= f"signing/{key_id}" in step.before.vault.objects
                 has_evidence |= key_id in step.ledger.told.signing
                 has_evidence |= key_id in step.ledger.keys and step.ledger.keys[key_id].signs_in_keystore
                 require(not has_evidence, "2: signing key", f"{record['place']} of {record['host']} was archived")

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 from simulation import hosts, pki, services
-from simulation.choices import Choices
+from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
@@ -176,6 +176,22 @@ def certify_by_hand(simulation: Simulation, choices: Choices) -> None:
     host = choices.one("host", [host for host in simulation.world.hosts if any(host.keys_dir.glob("partner.csr*"))])
     suffix = ".next" if (host.keys_dir / "partner.csr.next").exists() else ""
     answer_request(simulation, host.keys_dir / f"partner.csr{suffix}", host.keys_dir / f"partner.pem{suffix}")
+
+
+@step("outside", weight=1.5)
+def renew_by_hand(simulation: Simulation, choices: Choices) -> None:
+    """Install a new certificate for a TLS key in use, and forget to reload its service."""
+    host, name = inventory.choose_item(simulation, choices)
+    item = host.items[name]
+    key = simulation.state.find_key(item["key"])
+    is_separate_tls_key = item["usage"] == "authentication" and item["key"] != item["certificate"]
+    if key is None or not is_separate_tls_key or key.key_id in simulation.ledger.told.stolen:
+        raise NotApplicable
+    content = simulation.state.files.get(item["request"]["path"])
+    request = x509.load_pem_x509_csr(content) if content else None
+    if request is None or request.public_key() != key.private_key.public_key():
+        raise NotApplicable
+    Path(item["certificate"]).write_bytes(simulation.world.authority.answer(request))
 
 
 def answer_request(simulation: Simulation, request: Path, certificate: Path) -> None:
