@@ -1,6 +1,6 @@
 ---
 bugfixes:
-  - key_recovery, data_recovery - too few approvals fail with ``QuorumNotReached`` and a remedy, not ``ShareMismatch``, if the key has a second owner or was reshared.
+  - key_recovery, data_recovery - too few approvals fail with ``QuorumNotReached`` and a remedy, not ``ShareMismatch``, for a shared or reshared key.
   - key_recovery, data_recovery - if another owner has archived the key to other agents, a failure for lack of approvals names that owner.
   - recovery_agents, archive_status - a recovery request no longer counts as approved through retired agents, destroyed shares or another owner's archive.
   - recovery_agents - a refused write-off says why the key does not qualify, and what to do instead.
