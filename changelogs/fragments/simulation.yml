@@ -13,3 +13,5 @@ bugfixes:
   - agents playbook - names the former agents who have shares of a key whose destruction is unfinished.
   - rotate role - no longer splits a decryption key that several hosts share and that the vault does not have yet.
   - rotate role - ``--check`` predicts the failure for a banned or expired key whose new certificate you obtain by hand.
+  - compromise - a key whose installed certificate is the stolen key's counts as affected, also if its file is missing, since a service may have loaded it.
+  - hold - check mode reports a destruction that has begun, as the real run does.

@@ -145,10 +145,10 @@ class FileStorage:
                 raise
             raise type(error)(f"{spec.key}: {error}") from error
         except KeyopsError as error:
-            remedy = ""
-            if decision.action == "remove":
-                remedy = ". To remove the whole file, give its path as certificate too"
-            raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed{remedy}") from error
+            remedy = "To remove the whole file, give its path as certificate too"
+            if decision.action != "remove":
+                remedy = _offer_rotation(decision)
+            raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed. {remedy}") from error
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
@@ -305,9 +305,14 @@ def _check_keystore(decision: PlannedAction) -> None:
             "(openssl pkcs12 -nocerts); the playbook archive also archives it from the keystore"
         )
     if _must_hold_only_key(decision):
-        raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed; rotate replaces its key")
+        remedy = _offer_rotation(decision)
+        raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed. {remedy}")
     if decision.action == "create":
         key_bundles.import_keystores().check_password(spec.passphrase)
+
+
+def _offer_rotation(decision: PlannedAction) -> str:
+    return offer("The playbook rotate replaces its key", "replace_key", key_id=decision.required_key.facts.key_id)
 
 
 def _serialize_key_file(key: PrivateKey, spec: KeySpec) -> bytes:

@@ -80,8 +80,8 @@ class CurrentCertificate(TypedDict):
     issuer_id: str | None
     #: Its DER in hexadecimal.
     leaf: str | None
-    #: The file has certificates, but none for this key.
-    is_of_other_key: bool
+    #: The key of the file's first certificate, if none is for this key.
+    other_key_id: str | None
 
 
 class InspectionRow(CurrentCertificate):

@@ -219,14 +219,13 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     current = _read_current(item)
     if current is None or not current.certificates or current.certificates[0].key_id != key_id:
         key_ids = [certificate.key_id for certificate in current.certificates] if current else []
-        is_of_other_key = bool(key_ids) and key_id not in key_ids
         return CurrentCertificate(
             not_before=None,
             not_after=None,
             chain_not_after=None,
             issuer_id=None,
             leaf=None,
-            is_of_other_key=is_of_other_key,
+            other_key_id=key_ids[0] if key_ids and key_id not in key_ids else None,
         )
 
     leaf = current.certificates[0]
@@ -238,7 +237,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         chain_not_after=_find_chain_expiry(item, current),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex(),
-        is_of_other_key=False,
+        other_key_id=None,
     )
 
 

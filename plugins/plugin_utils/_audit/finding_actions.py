@@ -40,6 +40,7 @@ _REQUEST = {"keyops_host": "{host}", "keyops_reason": "lost", "keyops_request_pl
 
 #: By kind, the parts that its remedies can have. The remedies of all other kinds need a person's judgement.
 PARTS = {
+    kinds.DUAL_USAGE: (Part("Generate a separate key", "replace_key", {"key_id": "{key_id}"}),),
     kinds.NOT_ARCHIVED: (
         Part("Add it to keyops_keys", "add_item", {"host": "{host}", "key": "{place}"}),
         Part("run the playbook archive before it is lost", "run", _ARCHIVE),

@@ -96,7 +96,10 @@ DUAL_USAGE = Kind(
     slug="dual-usage",
     severity="high",
     title="One key with more than one usage",
-    remedy="Generate a separate key and certificate for each usage (NIST SP 800-57 Part 1, section 5.2).",
+    remedy=(
+        "Generate a separate key and certificate for each usage (NIST SP 800-57 Part 1, section 5.2). While data is "
+        "encrypted to the old key, keep it and accept this finding."
+    ),
 )
 USAGE_AGAINST_CERTIFICATE = Kind(
     id="KL008",

@@ -226,7 +226,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         is_switched=row["state"] == "switched",
         is_delivered=key.is_delivered,
         has_public_files=row["has_public_files"],
-        has_other_certificate=row["is_of_other_key"] and not row["begun"],
+        has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
     )
 

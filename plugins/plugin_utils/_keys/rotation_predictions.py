@@ -78,7 +78,7 @@ def _describe_successor_in_use(row: CheckedRow) -> CheckedRow:
     switched["archived"] = row["next_archived"]
     switched["issuer_id"] = row["next_issuer_id"]
     switched["chain_not_after"] = None
-    switched["is_of_other_key"] = False
+    switched["other_key_id"] = None
     switched["obstacle"] = None
     if "verdict" in row:
         verdict = row["verdict"]

@@ -33,7 +33,6 @@ _INSPECTION_FIELDS = {
     "needs_archive": bool,
     "foreign": bool,
     "has_public_files": bool,
-    "is_of_other_key": bool,
     "old": list,
 }
 _INSPECTION_NULLABLE = (
@@ -55,6 +54,7 @@ _INSPECTION_NULLABLE = (
     "obstacle",
     "issuer_id",
     "leaf",
+    "other_key_id",
 )
 _PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool}
 _PREDECESSOR_NULLABLE = ("archived", "replaced")

@@ -193,7 +193,7 @@ def _is_affected(state: RotationState, planned: PlannedKey) -> bool:
     if not state.criteria.compromised:
         return True
     row = planned.row
-    key_ids = [row["key_id"], row["next_key_id"], row["old_key_id"]]
+    key_ids = [row["key_id"], row["next_key_id"], row["old_key_id"], row["other_key_id"]]
     key_ids += [old["key_id"] for old in row["old"]]
     if planned.key in state.service_rows:
         key_ids.append(state.service_rows[planned.key]["old_key_id"])

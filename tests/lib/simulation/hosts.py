@@ -102,6 +102,14 @@ class Host:
         self.declare(name, item)
         return item
 
+    def list_copyable_keys(self) -> list[str]:
+        """Return the names of the keys for ``copy_key``: those of a known kind whose key and certificate exist."""
+        names = []
+        for name, item in self.list_present_items().items():
+            if name in KEY_NAMES and Path(item["key"]).exists() and Path(item["certificate"]).exists():
+                names.append(name)
+        return names
+
     def copy_key(self, source: Host, name: str) -> None:
         """Copy a key and its certificate from another host, and declare it."""
         for option in ("key", "certificate"):

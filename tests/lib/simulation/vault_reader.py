@@ -67,6 +67,12 @@ class VaultContents:
         """Return whether any revision of a key has its sealed key."""
         return any(f"sealed/{record['sealed_key']}" in self.objects for record in self.records.get(key_id, ()))
 
+    def is_out_of_service(self, host: str) -> bool:
+        """Return whether the last that the vault was told about a host is that it is compromised or retired."""
+        notes = [_parse_json(content) for name, content in self.objects.items() if name.startswith("freezes/host/")]
+        states = [note["state"] for note in notes if note["host"] == host]
+        return bool(states) and states[-1] != "rebuilt"
+
     def can_open(self, key_id: str, agents: Collection[Agent]) -> bool:
         """Return whether these agents together can decrypt a revision of a key."""
         for record in self.records.get(key_id, ()):

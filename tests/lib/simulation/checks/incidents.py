@@ -19,7 +19,7 @@ def check_compromise(step: Transition) -> Iterator[str]:
     if not step.is_success_of("compromise"):
         return
     stolen = {key.key_id: key for key in step.list_reported_keys()}
-    _require_not_presented(step.world.hosts, [*stolen, *_list_exposed_successors(step, stolen)])
+    _require_not_presented(step, step.world.hosts, [*stolen, *_list_exposed_successors(step, stolen)])
 
     now = step.world.clock.now()
     for key in stolen.values():
@@ -43,7 +43,7 @@ def check_stolen_keys_stay_unused(step: Transition) -> Iterator[str]:
             is_restored = key is not None and key.key_id in stolen and step.before.find_key(path) is not key
             require(not is_restored, "4: restored", f"the run has put a stolen key into {path}")
     if step.is_success_of("provision", "rotate"):
-        _require_not_presented(step.list_hosts(), stolen)
+        _require_not_presented(step, step.list_hosts(), stolen)
         yield "4: a stolen key stays out of use"
 
 
@@ -61,9 +61,9 @@ def _list_exposed_successors(step: Transition, stolen: Collection[str]) -> Itera
             yield successor.key_id
 
 
-def _require_not_presented(hosts: list[Host], stolen: Collection[str]) -> None:
+def _require_not_presented(step: Transition, hosts: list[Host], stolen: Collection[str]) -> None:
     for host in hosts:
-        if host.is_out_of_service:  # it is never contacted
+        if host.is_out_of_service or step.after.vault.is_out_of_service(host.name):  # it is never contacted
             continue
         for name in serving.list_serving_keys(host):
             key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
@@ -75,6 +75,8 @@ def check_revocations_last(step: Transition) -> Iterator[str]:
     if step.after.crl is None or step.after.crl == step.before.crl:
         return
     for serial, certificate in step.ledger.revoked.items():
+        if step.is_mistyped and serial not in step.before.revoked:
+            continue  # only the right vault knows of it
         if certificate.not_valid_after_utc > step.world.clock.now():
             require(serial in step.after.revoked, "4: revocation lost", f"the new CRL lacks {certificate.subject}")
             yield "4: a revocation is on a new CRL"

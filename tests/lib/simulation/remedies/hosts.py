@@ -13,6 +13,7 @@ import yaml
 from cryptography import x509
 
 from simulation import pki, services
+from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
@@ -155,13 +156,13 @@ def move_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Delete a file, unless messages can be decrypted only with it."""
+    """Delete a file. The remedy warns of no loss, so there must be none."""
     simulation.settle()
     key = simulation.state.find_key(remedy["path"])
-    if key and key.has_messages and not can_recover(simulation, key.key_id):
-        is_only_copy = [copy.key for copy in simulation.state.copies].count(key) == 1
-        if is_only_copy and not _may_destroy(simulation, key):
-            return
+    if key and key.has_messages and not key.is_loss_accepted:
+        has_other_copy = [copy.key for copy in simulation.state.copies].count(key) > 1
+        is_kept = has_other_copy or can_recover(simulation, key.key_id)
+        require(is_kept, "7: harmful remedy", f"it removes the only copy of {key.name}: {remedy['text']}")
     Path(remedy["path"]).unlink(missing_ok=True)
 
 

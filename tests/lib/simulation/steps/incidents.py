@@ -12,6 +12,7 @@ from simulation.choices import Choices
 from simulation.hosts import Host
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
+from simulation.steps import inventory
 from simulation.steps.registry import step
 
 
@@ -84,6 +85,22 @@ def retire_host(simulation: Simulation, choices: Choices) -> None:
         host.install()
         simulation.world.hosts.remove(host)
     _begin(simulation, host.name, Run("retire_host", variables), manner)
+
+
+@step("hosts", weight=1.5)
+def replace_host(simulation: Simulation, choices: Choices) -> None:
+    """Move a host's services to a new machine with copies of their keys, provision that, and retire the old host."""
+    world = simulation.world
+    candidates = [host for host in world.hosts if host.name not in simulation.unfinished and host.list_copyable_keys()]
+    old_host = choices.one("host", candidates if len(world.hosts) < inventory.MAX_HOSTS else [])
+    manner = Manner.choose(choices)
+    new_host = world.add_host()
+    for name in old_host.list_copyable_keys():
+        new_host.copy_key(old_host, name)
+    if simulation.run(Run("provision", limit=new_host.name)).succeeded:
+        old_host.is_out_of_service = True
+        retirement = Run("retire_host", {"keyops_host": old_host.name, "keyops_reason": "replaced"})
+        _begin(simulation, old_host.name, retirement, manner)
 
 
 @step("routine", weight=4)

@@ -13,7 +13,7 @@ from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
-_MAX_HOSTS = 3
+MAX_HOSTS = 3
 _MAX_KEYS_PER_HOST = 3
 #: By name, options that an operator may set in any item.
 _EDITS = {
@@ -88,7 +88,7 @@ def forget_key(simulation: Simulation, choices: Choices) -> None:
 @step("inventory", weight=1)
 def add_host(simulation: Simulation, choices: Choices) -> None:
     """Install another host."""
-    if len(simulation.world.hosts) >= _MAX_HOSTS:
+    if len(simulation.world.hosts) >= MAX_HOSTS:
         raise NotApplicable
     name = choices.one("item", ["www", "mail", "shop"])
     manner = Manner.choose(choices)

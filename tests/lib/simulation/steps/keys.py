@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
-from simulation import hosts, pki, services
+from simulation import pki, services
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
 from simulation.ledger import Key
@@ -113,8 +113,7 @@ def deliver(simulation: Simulation, choices: Choices) -> None:
 def share_key(simulation: Simulation, choices: Choices) -> None:
     """Copy a key and its certificate to another host, as for a cluster."""
     source, name = inventory.choose_item(simulation, choices)
-    paths = [Path(source.items[name][option]) for option in ("key", "certificate")]
-    is_complete = name in hosts.KEY_NAMES and all(path.exists() for path in paths)
+    is_complete = name in source.list_copyable_keys()
     targets = [host for host in simulation.world.hosts if is_complete and not any(host.keys_dir.glob(f"{name}.*"))]
     target = choices.one("to", [host for host in targets if name not in host.items])
     provision = inventory.choose_provision(target, choices)
@@ -187,6 +186,8 @@ def renew_by_hand(simulation: Simulation, choices: Choices) -> None:
     is_separate_tls_key = item["usage"] == "authentication" and item["key"] != item["certificate"]
     if key is None or not is_separate_tls_key or key.key_id in simulation.ledger.told.stolen:
         raise NotApplicable
+    if not any(item["key"] in path.read_text() for path in host.disk.glob("state/served/*.json")):
+        raise NotApplicable  # the services of a key that a run sees for the first time are taken to be up to date
     content = simulation.state.files.get(item["request"]["path"])
     request = x509.load_pem_x509_csr(content) if content else None
     if request is None or request.public_key() != key.private_key.public_key():
