@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -230,7 +230,7 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
     for key, key_id in lost.items():
         offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
-    remedy = _format_remedy(vault is not None, host, inventory, list(lost), revisions)
+    remedy = _format_remedy(vault, host, inventory, lost, revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
         f"(If the old data is not needed, {_REPLACEMENT}.) {remedy}"
@@ -238,25 +238,29 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
 
 
 def _format_remedy(
-    has_vault: bool, host: str, inventory: Sequence[str], keys: list[str], revisions_by_key: ValidRevisions
+    vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], revisions_by_key: ValidRevisions
 ) -> str:
     """Return advice on recovering archived keys that are missing from ``host``, including the shell command.
 
     The advice depends on whether the vault has records of them (``revisions_by_key``), and from which host.
     """
+    keys = list(lost)
     command = build_request_command(inventory, host, keys)
     variables = {"keyops_host": host, "keyops_reason": "lost"}
     if not any("," in key for key in keys):  # without locations, all lost keys are requested
         variables["keyops_request_places"] = ",".join(keys)
 
-    if not all(revisions_by_key.values()):
+    if vault is None or not all(revisions_by_key.values()):
         correct = offer("Set keyops_vault to the vault that archived it", "correct")
-        cause = "this vault has no record of the key" if has_vault else "no vault is configured"
+        cause = "this vault has no record of the key" if vault is not None else "no vault is configured"
         return f"The host has an archive receipt, but {cause}. {correct}, then request it with: {command}"
 
-    for revisions in revisions_by_key.values():
+    for key, key_id in lost.items():
+        revisions = revisions_by_key[key_id]
         if all(revision.host != host for revision in revisions):
             former_host = revisions[-1].host
+            if not _is_noted(vault, [host, former_host], key, key_id):
+                return _format_request_by_key_id(host, inventory, key, revisions[-1])
             variable = shlex.quote(f"keyops_former_host={former_host}")
             request = offer("request it with", "recover", **variables, keyops_former_host=former_host)
             return (
@@ -264,6 +268,25 @@ def _format_remedy(
                 f"{request}: {command} -e {variable}"
             )
     return f"To recover it, {offer('request it with', 'recover', **variables)}: {command}"
+
+
+def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool:
+    """Return whether the vault expects a key at this location on any of the hosts, so that a request finds it there."""
+    location = location_notes.normalize(key)
+    expected_by_host = location_notes.find_expected_by_host(vault, hosts)
+    return any(expected_by_host.get(host, {}).get(location) == key_id for host in hosts)
+
+
+def _format_request_by_key_id(host: str, inventory: Sequence[str], key: str, record: Record) -> str:
+    """Return advice on recovering a key that another host has archived, and that only this host's receipt names."""
+    variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": record.key_owner}
+    items = [{"key_id": record.key_id, "key": key}]
+    request = offer("request it with", "recover", **variables, keyops_request_keys=json.dumps(items))
+    command = format_command(inventory, "request", json.dumps({**variables, "keyops_request_keys": items}))
+    return (
+        f"It was archived from the host {record.host!r}, and only a receipt on {host} says that it belongs at {key}. "
+        f"Only if the two have shared it, or are the same host, {request}: {command}"
+    )
 
 
 def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:

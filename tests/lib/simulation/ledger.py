@@ -96,6 +96,7 @@ class State:
     Attributes:
         files: By path, the content of every file except the vault and the controllers' own state.
         revoked: The serial numbers on the CA's CRL.
+        ever_revoked: Those that were on it at any time until then.
         issued: The serial numbers of all certificates that were seen until then.
     """
 
@@ -104,6 +105,7 @@ class State:
     copies: list[Copy]
     crl: x509.CertificateRevocationList | None
     revoked: set[int]
+    ever_revoked: set[int]
     issued: set[int]
 
     def find_key(self, path: str) -> Key | None:
@@ -144,6 +146,7 @@ class Ledger:
         self.recovered_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
         self._world = world
+        self._ever_revoked: set[int] = set()
         self._parsed: dict[bytes, _FileContent] = {}
 
     def add_key(self, private_key: object) -> Key:
@@ -176,12 +179,13 @@ class Ledger:
 
         crl = world.authority.read_crl()
         revoked = {entry.serial_number for entry in crl or ()}
+        self._ever_revoked = self._ever_revoked | revoked
         issued = set()
         for key in self.keys.values():
             issued.update(key.certificates)
             for serial in revoked.intersection(key.certificates):
                 self.revoked[serial] = key.certificates[serial]
-        return State(VaultContents(world.vault_path), files, copies, crl, revoked, issued)
+        return State(VaultContents(world.vault_path), files, copies, crl, revoked, self._ever_revoked, issued)
 
     def _find_copies(self, host: Host, files: dict[str, bytes]) -> list[Copy]:
         contents = {}

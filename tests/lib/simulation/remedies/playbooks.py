@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 from simulation.player.runs import Run
@@ -24,6 +25,8 @@ def read_variables(remedy: dict) -> dict:
     variables = {name: value for name, value in remedy.items() if name.startswith("keyops_")}
     if "keyops_compromised_keys" in variables:
         variables["keyops_compromised_keys"] = variables["keyops_compromised_keys"].split(",")
+    if "keyops_request_keys" in variables:
+        variables["keyops_request_keys"] = json.loads(variables["keyops_request_keys"])
     return {name: _VALUES.get(str(value), value) for name, value in variables.items()}
 
 
