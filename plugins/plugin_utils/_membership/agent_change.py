@@ -39,10 +39,11 @@ class _SuccessorTakeover:
         successor: The agent as listed in ``recovery_groups``.
     """
 
-    def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[GroupRef, str]) -> None:
+    def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[GroupRef, Sequence[str]]) -> None:
         """Track the secret shares that a successor has accepted from a departing recovery agent.
 
-        ``share_digests`` has each encrypted share's digest, by key ID, archive record revision and group name.
+        ``share_digests`` has the encrypted shares' digests in the order of their acceptance, by key ID, archive record
+        revision and group name.
         """
         self.successor = successor
         self._vault = vault
@@ -65,16 +66,15 @@ class _SuccessorTakeover:
         """Return the departing recovery agent's secret share in this group, as encrypted to their successor.
 
         Return None unless the successor has accepted it, and the departing agent or a quorum has signed its transfer.
+        The latest such share is chosen. A later acceptance may be of a transfer that a restored vault lacks.
         """
-        accepted_digest = self._accepted_digests.get(group_ref)
-        if not accepted_digest:
-            return None
-        for signer_id, envelope, share in self._handover_index.find(group_ref):
-            if share.digest != accepted_digest:
-                continue
-            for agent in group.agents:
-                if agent.agent_id == signer_id and self._is_authorized(envelope, group, departing, agent):
-                    return share
+        for accepted_digest in reversed(self._accepted_digests.get(group_ref, ())):
+            for signer_id, envelope, share in self._handover_index.find(group_ref):
+                if share.digest != accepted_digest:
+                    continue
+                for agent in group.agents:
+                    if agent.agent_id == signer_id and self._is_authorized(envelope, group, departing, agent):
+                        return share
         return None
 
     def _is_authorized(
@@ -92,8 +92,9 @@ class _SuccessorTakeover:
 
 def read_takeover(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _SuccessorTakeover | None:
     """Return the secret shares that a successor has accepted from a departing recovery agent, or None if none."""
-    accepted = handovers.walk_accepted_shares(vault, departing_id, successor, paths.takeover)
-    share_digests = {taken.group_ref: taken.share for taken in accepted}
+    share_digests: dict[GroupRef, list[str]] = {}
+    for taken in handovers.walk_accepted_shares(vault, departing_id, successor, paths.takeover):
+        share_digests.setdefault(taken.group_ref, []).append(taken.share)
     if not share_digests:
         return None
     return _SuccessorTakeover(vault, successor, share_digests)

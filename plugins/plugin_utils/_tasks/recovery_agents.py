@@ -393,7 +393,7 @@ class _Round:
             )
             result = handover_completion.run(self._build_task(params))
             if not result["changed"]:
-                self._problems.append(f"Cannot complete {subject}: {result.get('msg')}")
+                self._problems.append(f"Cannot complete {subject}: {result.get('msg') or 'a share is missing'}")
                 return
 
             rows: list[completion_protocol.Row] = result["results"]

@@ -125,6 +125,7 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 @action
 def correct(simulation: Simulation, _remedy: dict, failed: Run) -> None:
-    """Give up retiring a scrapped host under a name that the vault never knew. A typing error lasts for one run."""
-    if failed.variables.get("keyops_host_is_gone"):
+    """Give up a procedure for a host's name that the inventory no longer has. A typing error lasts for one run."""
+    name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
+    if name and simulation.world.find_host(name) is None:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
