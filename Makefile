@@ -178,7 +178,7 @@ run-unit-host:
 simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; REPLAY=file repeats a list of commands)
 	$(step) "simulation of a fleet"
 	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage simulate python -m simulation \
-		--histories $(or $(HISTORIES),12) --steps $(or $(STEPS),40) $(if $(REPLAY),--replay $(REPLAY))
+		--histories $(or $(HISTORIES),12) --steps $(or $(STEPS),40) $(if $(REPLAY),--replay "$(REPLAY)")
 
 .PHONY: story
 story: collection ## Run the demo on the oldest ansible-core

@@ -15,3 +15,4 @@ bugfixes:
   - rotate role - ``--check`` predicts the failure for a banned or expired key whose new certificate you obtain by hand.
   - compromise - a key whose installed certificate is the stolen key's counts as affected, also if its file is missing, since a service may have loaded it.
   - hold - check mode reports a destruction that has begun, as the real run does.
+  - services role - a service that a failed restart has stopped is still started again after a run with a mistyped service name.

@@ -23,7 +23,8 @@ _offers: dict[str, dict[str, Remedy]] = {}
 def offer(text: str, action: str, **details: str) -> str:
     """Note what a part of a message asks the user to do, and return that text for use in the message.
 
-    Keep paths and IDs out of ``text`` if there can be many, because a result is searched once for each text.
+    A result that shows a text returns every offer of it, so a message that may be discarded must name its subject in
+    ``text``. Otherwise keep paths and IDs out of it, because a result is searched once for each text.
     """
     remedy = {"text": text, "action": action, **details}
     _offers.setdefault(text, {})[json.dumps(remedy)] = remedy

@@ -52,8 +52,10 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[dict[str, list[st
     for item in task.params["keys"]:
         key = item["key"]
         expected[key] = sorted(awaited.intersection([*item["reload"], *item["restart"]]))
-        if notes[key].running != tuple(expected[key]) and not task.check_mode:
-            served_notes.write(state_dir, key, replace(notes[key], pending=True, running=tuple(expected[key])))
+        # A service stays in the note although the item no longer names it, since that may be a typing error.
+        running = tuple(sorted({*expected[key], *(notes[key].running or ())}))
+        if notes[key].running != running and not task.check_mode:
+            served_notes.write(state_dir, key, replace(notes[key], pending=True, running=running))
     return FlowResult(False, [], relay=expected)
 
 

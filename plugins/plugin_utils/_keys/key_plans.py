@@ -145,15 +145,16 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
     if host.is_delivered:
         return KeyPlan("missing")
+    # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
     if host.successor is None and host.has_public_files:
-        restore = offer("Restore the key", "restore_file", path=options.key)
+        restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
         generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
-        remove = offer("remove the item from keyops_keys", "remove_item", key=options.key)
+        remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
         message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
         return KeyPlan("missing", problem=KeyNotFound(message))
     if host.successor is None:
         return KeyPlan("missing")
-    restore = offer("restore the key", "restore_file", path=options.key)
+    restore = offer(f"restore {options.key}", "restore_file", path=options.key)
     generate = offer("generate one with the playbook provision", "run", playbook="provision")
     problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
     return KeyPlan(_get_successor_state(host.successor), problem=problem)

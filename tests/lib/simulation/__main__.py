@@ -18,14 +18,15 @@ from pathlib import Path
 
 import soak
 
-from simulation import history
+from simulation import checks, history
 from simulation.history import Result
+from simulation.steps import STEPS
 
 
 def main() -> int:
     """Return the exit status: 0 if every history has passed."""
     parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
-    parser.add_argument("--histories", type=int, default=1, help="the first has the seed KEYOPS_SEED itself")
+    parser.add_argument("--histories", type=_parse_count, default=1, help="the first has the seed KEYOPS_SEED itself")
     parser.add_argument("--steps", type=int, default=40, help="of each history")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--shrink", type=float, default=120, metavar="SECONDS", help="time limit; 0 does not shrink")
@@ -34,28 +35,54 @@ def main() -> int:
     arguments = parser.parse_args()
 
     if arguments.replay:
-        result = history.replay(history.parse(arguments.replay.read_text()))
-        print(*result.trace, result.detail or "Every promise was kept.", sep="\n")
-        return int(result.promise is not None)
+        return _replay(arguments.replay)
     with history.create_directory() as parent:  # a worker that is stopped cannot clean up
         return _run_histories(arguments, parent)
 
 
+def _parse_count(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number from 1 up")
+    return int(text)
+
+
+def _replay(path: Path) -> int:
+    """Run the commands in a file, and return 1 if a promise is broken, or 2 if they cannot be run as written."""
+    try:
+        commands = history.parse(path.read_text(encoding="utf-8-sig"))
+    except (OSError, ValueError) as error:
+        print(f"{path}: {error}", file=sys.stderr)
+        return 2
+
+    result = history.replay(commands)
+    _report(result)
+    for omission in result.omissions:
+        print(f"# Left out: {omission}")
+    if result.promise:
+        return 1
+    if result.omissions:
+        return 2
+    print("# Every promise was kept.")
+    return 0
+
+
 def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
     seeds = [soak.SEED, *(f"{soak.SEED}.{number}" for number in range(1, arguments.histories))]
-    counts: Counter[str] = Counter()
+    names = [*(f"step: {name}" for name in STEPS), *(f"check: {check.__name__}" for check in checks.ALL)]
+    counts = Counter(dict.fromkeys(names, 0))  # so that what is never reached is shown too
     failures = 0
     gc.freeze()
     gc.set_threshold(100_000, 50, 100)
     draw = functools.partial(_draw, length=arguments.steps, parent=parent)
     with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
         for seed, result, seconds in pool.imap_unordered(draw, seeds):
-            counts += result.counts
+            counts.update(result.counts)
             print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({seconds:.0f} s)", flush=True)
             if result.promise:
                 failures += 1
                 if not arguments.keep_going:
                     pool.terminate()
+                print(f"\n# KEYOPS_SEED={seed} STEPS={arguments.steps}")
                 _report(history.shrink(result, arguments.shrink))
                 if not arguments.keep_going:
                     return 1
@@ -76,7 +103,7 @@ def _report(result: Result) -> None:
     """Print a failing history in the form that ``--replay`` reads: what is not a command is a comment."""
     lines = [f"#{line[1:]}" if line.startswith(" ") else line for line in result.trace]
     lines += [f"# {line}" for line in result.detail.splitlines()]
-    print("", *lines, "", sep="\n", flush=True)
+    print(*lines, "", sep="\n", flush=True)
 
 
 if __name__ == "__main__":

@@ -16,12 +16,12 @@ _STICKINESS = 0.5
 
 
 class NotApplicable(Exception):
-    """A step cannot be taken in the world's current state. It has changed nothing."""
+    """A step cannot be taken in the world's current state, for the reason in the message. It has changed nothing."""
 
 
 @dataclass(frozen=True)
 class Command:
-    """One line of a history, such as ``rotate host=host1 kill=7``."""
+    """One line of a history, such as ``rotate limit=host1 kill=7``."""
 
     step: str
     arguments: dict[str, str] = field(default_factory=dict)
@@ -32,9 +32,15 @@ class Command:
 
     @classmethod
     def parse(cls, line: str) -> Command:
-        """Return the command in a line."""
+        """Return the command in a line; raise ValueError unless its arguments have the form NAME=VALUE."""
         step, *words = line.split()
-        return cls(step, dict(word.split("=") for word in words))
+        arguments = {}
+        for word in words:
+            name, _sign, value = word.partition("=")
+            if not value:
+                raise ValueError(f"{line}: write {word!r} as NAME=VALUE")
+            arguments[name] = value
+        return cls(step, arguments)
 
 
 class Choices:
@@ -42,6 +48,7 @@ class Choices:
 
     Attributes:
         made: By name, each choice as it is written in the command.
+        optional: The names of the choices that the command may omit.
     """
 
     def __init__(
@@ -52,6 +59,7 @@ class Choices:
     ) -> None:
         """Draw the choices with ``chance``, or else take those that are ``given``. ``latest`` has earlier steps'."""
         self.made: dict[str, str] = {}
+        self.optional: list[str] = []
         self._chance = chance
         self._given = given or {}
         self._latest = latest or {}
@@ -67,7 +75,7 @@ class Choices:
         by_label = {str(label): option for label, option in options.items()}
         label = self._draw(name, list(by_label)) if self._chance and by_label else self._given.get(name)
         if label not in by_label:
-            raise NotApplicable(name)
+            raise NotApplicable(f"{name} must be one of: {', '.join(by_label) or '(there is none)'}")
         self.made[name] = label
         return by_label[label]
 
@@ -79,6 +87,7 @@ class Choices:
 
     def maybe(self, name: str, options: Iterable | Mapping, probability: float) -> object:
         """Choose one of the options with this probability, and otherwise None. Shrinking tries None."""
+        self.optional.append(name)
         is_wanted = self._chance.random() < probability if self._chance else name in self._given
         if not is_wanted or (self._chance and not options):
             return None

@@ -40,6 +40,7 @@ class Result:
     Attributes:
         promise: The promise that was broken, or the class of an unexpected exception; None if the history has passed.
         trace: The commands, and the runs within each.
+        omissions: Why any of the given commands, or of their arguments, were left out.
         ending: The files, vault objects, services and revocations at the end, without anything random.
     """
 
@@ -47,6 +48,7 @@ class Result:
     promise: str | None = None
     detail: str = ""
     trace: list[str] = field(default_factory=list)
+    omissions: list[str] = field(default_factory=list)
     ending: list[str] = field(default_factory=list)
     counts: Counter[str] = field(default_factory=Counter)
 
@@ -75,26 +77,42 @@ def replay(commands: list[Command], play: Play = playbooks.play, clock: Clock | 
 
     def take_steps(simulation: Simulation, result: Result) -> None:
         for command in commands:
-            take_step(simulation, command.step, Choices(given=command.arguments), result)
+            choices = Choices(given=command.arguments)
+            obstacle = take_step(simulation, command.step, choices, result)
+            unused = command.arguments.keys() - choices.made.keys()
+            if obstacle:
+                result.omissions.append(f"{command}: {obstacle}")
+                if not result.commands:  # there is no fleet
+                    return
+            elif unused:
+                known = ", ".join(dict.fromkeys([*choices.made, *choices.optional]))
+                result.omissions.append(f"{command}: {', '.join(sorted(unused))} is not used; the step takes {known}")
 
     return _simulate(take_steps, play, clock or Clock())
 
 
 def parse(text: str) -> list[Command]:
-    """Return the commands in a text with one on each line. ``#`` begins a comment."""
+    """Return the commands in a text with one on each line, or raise ValueError. ``#`` begins a comment."""
     lines = [line.partition("#")[0].strip() for line in text.splitlines()]
-    return [Command.parse(line) for line in lines if line]
+    commands = [Command.parse(line) for line in lines if line]
+    for command in commands:
+        if command.step not in STEPS:
+            raise ValueError(f"there is no step {command.step!r}; the steps are {', '.join(sorted(STEPS))}")
+    if not commands or commands[0].step != "fleet":
+        raise ValueError("a history begins with the step fleet")
+    return commands
 
 
-def take_step(simulation: Simulation, name: str, choices: Choices, result: Result) -> None:
-    """Take one step and record it in ``result``, unless it is not applicable."""
+def take_step(simulation: Simulation, name: str, choices: Choices, result: Result) -> str | None:
+    """Take one step and record it in ``result``. If it is not applicable, return why."""
     position = len(result.trace)
     result.commands.append(Command(name, choices.made))
     try:
         STEPS[name].act(simulation, choices)
-    except NotApplicable:
+    except NotApplicable as error:
         result.commands.pop()
-        return
+        simulation.counts[f"step: {name} is not applicable"] += 1
+        return str(error) or "it is not applicable in this state"
     except Exception:
         result.trace.insert(position, str(result.commands[-1]))
         raise
@@ -102,6 +120,7 @@ def take_step(simulation: Simulation, name: str, choices: Choices, result: Resul
     simulation.counts[f"step: {name}"] += 1
     simulation.settle()
     simulation.check_status()
+    return None
 
 
 @contextlib.contextmanager

@@ -137,7 +137,9 @@ class Simulation:
 
         step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state)
         for check in checks.ALL:
-            self.counts.update(check(step))
+            cases = list(check(step))
+            self.counts.update(cases)
+            self.counts[f"check: {check.__name__}"] += bool(cases)
         knowledge.record(step)
         return step
 

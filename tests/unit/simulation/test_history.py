@@ -36,6 +36,22 @@ def test_a_fault_of_the_product_is_found_and_shrunk(monkeypatch):
     assert list(map(str, shrunk.commands)) == ["fleet", "wait days=35", "rotate"]
 
 
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [("", "begins with"), ("rotate", "begins with"), ("fleet\nrotat", "no step"), ("fleet --check", "NAME=VALUE")],
+)
+def test_a_malformed_history_is_refused(text, cause):
+    with pytest.raises(ValueError, match=cause):
+        history.parse(text)
+
+
+def test_a_replay_names_what_it_leaves_out():
+    result = history.replay(history.parse("fleet\n wait days=30\n back_up age=1"))
+
+    assert result.omissions[0].startswith("wait days=30: days must be one of: 0.2, 2,")
+    assert result.omissions[1].startswith("back_up age=1: age is not used")
+
+
 def test_a_choice_that_no_longer_exists_makes_a_step_inapplicable():
     choices = Choices(given=Command.parse("rotate host=host1 kill=3").arguments)
 
