@@ -310,6 +310,9 @@ def _list_affected_hosts(
         return []
     former_hosts = {rotation["host"] for rotation in key_notes.read_replacements(task.vault, key_ids)}
     former_hosts.update(certificate.host for certificate in key_notes.read_certificates(task.vault, key_ids))
+    if host_keys.list_in_service(task.vault, former_hosts - {"", *task.hosts}):
+        former_hosts.update(searches)  # a host that the inventory lacks may have been renamed to any of these
+
     affected = []
     for host, search in searches.items():
         has_copy = any(key.key_id in key_ids for key in search.keys)
