@@ -16,3 +16,5 @@ bugfixes:
   - compromise - a key whose installed certificate is the stolen key's counts as affected, also if its file is missing, since a service may have loaded it.
   - hold - check mode reports a destruction that has begun, as the real run does.
   - services role - a service that a failed restart has stopped is still started again after a run with a mistyped service name.
+  - compromise - also checks the services of a renamed host on which the stolen key's file was deleted.
+  - agents playbook - ``--check`` predicts the decision that follows a destruction of old shares, instead of reporting that nothing is left.

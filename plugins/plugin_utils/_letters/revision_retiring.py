@@ -114,7 +114,7 @@ def destroy(
     ``pending`` describes the approved destruction. If the process is killed, it can safely be run again.
 
     Args:
-        destroyer: The same vault, with the permission to destroy objects.
+        destroyer: The same vault, with the permission to destroy objects. In check mode, its copy in memory.
         all_revisions: All valid revisions of the archive records of all keys.
 
     Returns:
@@ -126,10 +126,9 @@ def destroy(
     if not objects and retired_revisions.find_marked(vault, numbers) == numbers:
         return None
 
-    if not log.check_mode:
-        with destroyer.destroying():
-            _write_event(log, pending, "success", "old shares", f"decision {pending.decision_id}: {REASON}")
-            # The revisions are marked last, so that the next run still finds the shares that a killed run has left.
-            destroyer.destroy(objects)
-            retired_revisions.mark(destroyer, revisions, str(pending.decision_id))
+    with destroyer.destroying():
+        _write_event(log, pending, "success", "old shares", f"decision {pending.decision_id}: {REASON}")
+        # The revisions are marked last, so that the next run still finds the shares that a killed run has left.
+        destroyer.destroy(objects)
+        retired_revisions.mark(destroyer, revisions, str(pending.decision_id))
     return f"Destroyed the shares of the old revisions of {format_key_count(len(pending.key_ids))}."

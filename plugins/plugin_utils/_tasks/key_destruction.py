@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
     unfinished_decisions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -124,6 +125,8 @@ def _destroy_old_shares(
             keys = [(key_id, batch.description) for key_id in sorted(batch.key_ids)]
             task.log.write(decision.purpose, "success", keys, f"decision {decision_id}: {decision.reason}")
             task.vault.destroy(batch.paths)
+        elif isinstance(task.vault, PredictedVault):
+            task.vault.destroy(batch.paths)  # only in memory, so that the caller can predict its next step
     return shares.build_result()
 
 

@@ -168,7 +168,8 @@ def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, St
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
             suggestion = suggest_stored(task.vault, "freezes/", key_id)
-            raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}")
+            remedy = offer("Correct the key ID, or run this without it", "correct")
+            raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}. {remedy}")
         steps[key_id] = Step("unfreeze", compute_freeze_id(key_id, contents), key_id=key_id, reason=reason)
     return steps
 
@@ -312,7 +313,7 @@ class _Round:
         if len(self._change_messages) > changes_before:
             self._agenda = self._read_agenda()
 
-        if self._task.check_mode or self._problems:
+        if self._problems:
             return
         if any(pending.is_due for pending in self._agenda.revision_retirements):
             self._problems.append(offer(_FORGED_RECORD_PROBLEM, "investigate"))
@@ -426,7 +427,7 @@ class _Round:
                 self._request_destruction(old_shares)
             elif self._agenda.is_approved:
                 has_destroyed = self._destroy_old_shares(old_shares)
-                if not has_destroyed or self._task.check_mode:
+                if not has_destroyed:
                     return
             else:
                 return
@@ -441,11 +442,14 @@ class _Round:
         decisions.create(self._task.vault, decision_id, envelope, old_shares.targets)
 
     def _find_destroyer(self) -> Vault | None:
-        """Return an archive connection that may destroy objects; without one, report a problem and return None."""
+        """Return an archive connection that may destroy objects; without one, report a problem and return None.
+
+        In check mode, return the copy in memory instead.
+        """
         is_server = not self._task.vault.address.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is not None and vault.address == self._task.vault.address:
-            return vault
+            return self._task.vault if self._task.check_mode else vault
 
         if _NO_DESTROYER_PROBLEM not in self._problems:
             self._problems.append(_NO_DESTROYER_PROBLEM)

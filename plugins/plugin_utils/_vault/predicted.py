@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultReadOnly
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 
 
 class PredictedVault(Vault):
-    """A view of a vault with additional objects, which are held in memory and never written."""
+    """A view of a vault in which objects appear to be added or destroyed. The changes are only held in memory."""
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
         """Create a view of a vault for check mode, in which these additional objects, by path, appear to be stored."""
         self.address = vault.address
         self._vault = vault
         self._objects = dict(objects)
+        self._destroyed: set[str] = set()
 
     def close(self) -> None:
         """Leave the underlying vault open; the caller that opened it closes it."""
@@ -40,12 +40,13 @@ class PredictedVault(Vault):
     def _exists(self, paths: Paths) -> frozenset[str]:
         """Return the given paths whose objects exist in the real vault or were simulated for check mode."""
         predicted = self._objects.keys() & paths
-        return self._vault.exists(paths) | predicted
+        return (self._vault.exists(paths) | predicted) - self._destroyed
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         """Return, by path, the contents of the given objects that are stored or were simulated for check mode."""
         predicted = {path: self._objects[path] for path in paths if path in self._objects}
-        return {**predicted, **self._vault.read(paths)}
+        contents = {**predicted, **self._vault.read(paths)}
+        return {path: content for path, content in contents.items() if path not in self._destroyed}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         """Return up to ``limit`` sorted paths, stored or simulated, under a prefix that are greater than ``after``."""
@@ -54,5 +55,5 @@ class PredictedVault(Vault):
         return sorted(predicted.union(stored))[:limit]
 
     def _destroy(self, paths: Paths) -> None:
-        """Raise VaultReadOnly, because nothing is destroyed in check mode."""
-        raise VaultReadOnly("nothing is destroyed in check mode")
+        """Simulate a destruction for check mode: hide the contents of the objects. Their paths are still listed."""
+        self._destroyed.update(self._exists(paths))

@@ -69,7 +69,7 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 def declare_copy(simulation: Simulation, key: Key | None) -> None:
     """Give a decryption key an item, if a host has a copy that can be archived and that has none."""
     copy = find_archivable_copy(simulation, key)
-    if copy is None or hosts.find_item(simulation, copy.path):
+    if copy is None or _has_item(simulation, copy):
         return
     name, _dot, suffixes = Path(copy.path).name.partition(".")
     if name not in copy.host.items and suffixes.startswith("key"):
@@ -79,6 +79,14 @@ def declare_copy(simulation: Simulation, key: Key | None) -> None:
     if b"ENCRYPTED" in simulation.state.files[copy.path]:
         item["passphrase"] = services.PASSPHRASE
     copy.host.declare(f"stray-{key.name}", item)
+
+
+def _has_item(simulation: Simulation, copy: Copy) -> bool:
+    """Return whether an item names a copy. An item with ``state: absent`` covers no successor or predecessor."""
+    if any(item["key"] == copy.path for item in copy.host.items.values()):
+        return True
+    found = hosts.find_item(simulation, copy.path)
+    return found is not None and found[1] in copy.host.list_present_items()
 
 
 def find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:

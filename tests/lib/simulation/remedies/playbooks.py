@@ -125,7 +125,10 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 @action
 def correct(simulation: Simulation, _remedy: dict, failed: Run) -> None:
-    """Give up a procedure for a host's name that the inventory no longer has. A typing error lasts for one run."""
+    """Give up a procedure for a host or a freeze that no longer exists. A typing error lasts for one run."""
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
-    if name and simulation.world.find_host(name) is None:
+    is_host_gone = name and simulation.world.find_host(name) is None
+    key_id = failed.variables.get("keyops_unfreeze")
+    is_freeze_gone = key_id and not simulation.state.vault.has(f"freezes/{key_id}/")
+    if is_host_gone or is_freeze_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
