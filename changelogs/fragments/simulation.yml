@@ -18,3 +18,4 @@ bugfixes:
   - services role - a service that a failed restart has stopped is still started again after a run with a mistyped service name.
   - compromise - also checks the services of a renamed host on which the stolen key's file was deleted.
   - agents playbook - ``--check`` predicts the decision that follows a destruction of old shares, instead of reporting that nothing is left.
+  - retire_host - for an encrypted key that ``keyops_keys`` does not list, the refusal says to list it with its passphrase or to move it away.

@@ -92,6 +92,7 @@ class SearchRow(TypedDict, total=False):
     """The members of a row of private_key_info that are read later. Their values are not validated."""
 
     container: object
+    encrypted: object
     usage: object
     evidence: object
 

@@ -41,6 +41,12 @@ class KeyToRemove:
     declared: FoundKey
     is_waived: bool
 
+    @property
+    def is_readable(self) -> bool:
+        """Whether private_key can read the key. Unlike the search, it tries only the passphrase of the key's item."""
+        lacks_passphrase = bool(self.key.row.get("encrypted")) and not self.declared.is_declared
+        return bool(self.key.key_id) and not lacks_passphrase
+
     def build_row(self) -> Row:
         """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.
 
@@ -164,7 +170,7 @@ def require_recoverable(
     removals = [_build_removal(item) for item in keys if item.key.key_id and item.key.row]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
     for item in keys:
-        if not item.key.key_id:
+        if not item.is_readable:
             move = offer("move the file away, and keep it", "move_file", path=item.key.path)
             remedy = f"Give its passphrase in keyops_keys; or {move}: it may be the only copy"
             refusals.append(NotArchivedRefused(f"{escape_controls(item.key.path)}: it cannot be read. {remedy}"))
