@@ -37,8 +37,7 @@ def attach(result: Mapping[str, object]) -> dict[str, object]:
         return dict(result)
 
     shown = json.dumps([value for name, value in result.items() if name != "invocation"], default=str)
-    # A message may end without the full stop of its last remedy.
-    positions = {text: shown.find(json.dumps(text)[1:-1].removesuffix(".")) for text in _offers}
+    positions = {text: shown.find(json.dumps(text)[1:-1]) for text in _offers}
     remedies: list[Remedy] = []
     for text in sorted(positions, key=positions.__getitem__):
         if positions[text] >= 0:

@@ -178,7 +178,7 @@ def require_recoverable(
         refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
 
     if refusals:
-        raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}")
+        raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}.")
 
 
 def _build_removal(item: KeyToRemove) -> Removal:

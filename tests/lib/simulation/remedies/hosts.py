@@ -17,7 +17,7 @@ from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
-from simulation.remedies.registry import action, run_and_follow
+from simulation.remedies.registry import HANDLERS, action, run_and_follow
 from simulation.runner import Simulation
 
 #: An operator gives up a key only after the other remedies have failed this often.
@@ -76,8 +76,10 @@ def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 
 @action
-def archive_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Run ``archive`` while a key's item is present."""
+def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Run ``archive`` while a key's item is present. A key without an item gets one."""
+    if find_item(simulation, remedy["key"]) is None:
+        HANDLERS["add_item"](simulation, remedy, failed)
     found = find_item(simulation, remedy["key"])
     if found is None:
         return
