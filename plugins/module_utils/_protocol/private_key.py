@@ -87,9 +87,9 @@ class UnconfirmedRemoval(TypedDict):
 class ProvisionRequest(TypedDict, total=False):
     """The relay to the host for the default step and for ``confirmed``."""
 
-    #: The key references at which the vault expects an archived key.
+    #: The key references at which the vault expects an archived key. With it, the reply has ``certificates``.
     belongs: list[str]
-    #: Allow the reply ``unlocated``, and return ``certificates``.
+    #: Allow the reply ``unlocated``.
     locate: bool
     #: Only predict a change, so that the controller can compare it with a policy.
     announce: bool

@@ -122,7 +122,7 @@ def _provision(
         reply["proofs"] = proofs
     if receipted:
         reply["receipted"] = receipted
-    if request.get("locate"):
+    if "belongs" in request:
         certificates = _read_certificates(decisions)
         if certificates:
             reply["certificates"] = certificates
