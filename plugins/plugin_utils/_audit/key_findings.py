@@ -329,7 +329,9 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
     assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
     if assessed and assessed.key.is_destroyed:
         return _ARCHIVE_DESTROYED
-    if key.refusal or any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates):
+    is_registered = context.vault is not None and key.key_id in context.vault.registered
+    has_signing_certificate = any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates)
+    if key.refusal or is_registered or has_signing_certificate:
         return _ARCHIVE_REFUSED
     if not key.declared and not key.kept_as:
         return _DECLARE_AND_ARCHIVE
