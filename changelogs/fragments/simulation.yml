@@ -19,3 +19,6 @@ bugfixes:
   - compromise - also checks the services of a renamed host on which the stolen key's file was deleted.
   - agents playbook - ``--check`` predicts the decision that follows a destruction of old shares, instead of reporting that nothing is left.
   - retire_host - for an encrypted key that ``keyops_keys`` does not list, the refusal says to list it with its passphrase or to move it away.
+  - retire_host - ``destroy_unarchived`` also covers the old keys of an item whose own file is gone.
+  - provision - a run that removes or replaces a decryption key also records the certificates of the host's other keys in the vault.
+  - audit - KL010 no longer advises archiving a key that the signing register has.

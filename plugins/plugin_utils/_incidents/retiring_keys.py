@@ -69,9 +69,11 @@ def find_keys_to_remove(
         waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
     """
     declared_keys = [key for key in search.keys if key.is_declared]
+    # A waiver also covers the old keys of an item whose own file is gone.
+    waived_keys = [FoundKey(path, None, is_declared=True, row={}) for path in waived]
     keys_to_remove = []
     for key in search.keys:
-        origin = key if key.is_declared else _find_rotated(key, declared_keys)
+        origin = key if key.is_declared else _find_rotated(key, declared_keys + waived_keys)
         # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
         if origin is None and key.key_id in host_key_ids and key.row.get("container") != "pkcs12":
             origin = _find_original(key, declared_keys)

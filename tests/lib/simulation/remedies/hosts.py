@@ -35,6 +35,12 @@ def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
     return None
 
 
+def is_beside_declared_key(simulation: Simulation, path: str) -> bool:
+    """Return whether a key is, succeeds or precedes the key of an item, and that item's file exists."""
+    found = find_item(simulation, path)
+    return found is not None and Path(found[0].items[found[1]]["key"]).exists()
+
+
 def can_recover(simulation: Simulation, key_id: str) -> bool:
     """Return whether a key can really be recovered. An operator never accepts the loss of such a key."""
     return simulation.state.vault.can_open(key_id, simulation.world.office.list_current())
@@ -77,8 +83,8 @@ def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Run ``archive`` while a key's item is present. A key without an item gets one."""
-    if find_item(simulation, remedy["key"]) is None:
+    """Run ``archive`` while a key's item is present. A key gets its own item unless another one leads to it."""
+    if not is_beside_declared_key(simulation, remedy["key"]):
         HANDLERS["add_item"](simulation, remedy, failed)
     found = find_item(simulation, remedy["key"])
     if found is None:

@@ -64,12 +64,20 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
     for key in keys:
         declare_copy(simulation, key)
+    for copy in simulation.state.copies:
+        if copy.path == remedy.get("key") and copy.host.is_out_of_service and not copy.shows_signing:
+            _declare(simulation, copy)  # its host is being retired
 
 
 def declare_copy(simulation: Simulation, key: Key | None) -> None:
     """Give a decryption key an item, if a host has a copy that can be archived and that has none."""
     copy = find_archivable_copy(simulation, key)
-    if copy is None or _has_item(simulation, copy):
+    if copy is not None:
+        _declare(simulation, copy)
+
+
+def _declare(simulation: Simulation, copy: Copy) -> None:
+    if _has_item(simulation, copy):
         return
     name, _dot, suffixes = Path(copy.path).name.partition(".")
     if name not in copy.host.items and suffixes.startswith("key"):
@@ -78,15 +86,14 @@ def declare_copy(simulation: Simulation, key: Key | None) -> None:
     item = {"key": copy.path, "usage": "key_agreement"}
     if b"ENCRYPTED" in simulation.state.files[copy.path]:
         item["passphrase"] = services.PASSPHRASE
-    copy.host.declare(f"stray-{key.name}", item)
+    copy.host.declare(f"stray-{copy.key.name}", item)
 
 
 def _has_item(simulation: Simulation, copy: Copy) -> bool:
-    """Return whether an item names a copy. An item with ``state: absent`` covers no successor or predecessor."""
+    """Return whether an item names a copy. An item without its key covers no successor or predecessor."""
     if any(item["key"] == copy.path for item in copy.host.items.values()):
         return True
-    found = hosts.find_item(simulation, copy.path)
-    return found is not None and found[1] in copy.host.list_present_items()
+    return hosts.is_beside_declared_key(simulation, copy.path)
 
 
 def find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None:
