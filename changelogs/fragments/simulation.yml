@@ -22,3 +22,4 @@ bugfixes:
   - retire_host - ``destroy_unarchived`` also covers the old keys of an item whose own file is gone.
   - provision - a run that removes or replaces a decryption key also records the certificates of the host's other keys in the vault.
   - audit - KL010 no longer advises archiving a key that the signing register has.
+  - provision, private_key - ``--check`` reports the alarm for a signing key of which the vault has an archive.

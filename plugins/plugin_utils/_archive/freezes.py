@@ -270,16 +270,19 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
 def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
     """Log and store a security alert that these archived keys are also in the vault's list of signing keys, and fail.
 
-    A key's recovery is also blocked (frozen) if its entry in that list has a valid proof of possession.
+    A key's recovery is also blocked (frozen) if its entry in that list has a valid proof of possession. In check mode,
+    nothing is written.
 
     Raises:
         SigningRegisterRefused: Always.
     """
     reason = "archived, and registered as a signing key"
-    for key_id in sorted(signing_register.find_proven(vault, key_ids)):
-        freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
-    log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
-    alarms.add(vault, dict.fromkeys(key_ids, reason))
+    if not log.check_mode:
+        for key_id in sorted(signing_register.find_proven(vault, key_ids)):
+            freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
+        log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
+        alarms.add(vault, dict.fromkeys(key_ids, reason))
+
     remedy = "generate a new key"
     for key_id in key_ids:
         offer(remedy, "replace_key", key_id=key_id)

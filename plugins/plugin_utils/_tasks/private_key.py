@@ -18,7 +18,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -70,8 +70,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         reply, expected = _change_keys(task, expected)  # 2, 3
 
     result = dict(reply.raw)
+    if task.vault is not None:
+        _check_signing_keys(task, reply)  # 4
     if writes_vault:
-        _register_signing_keys(task, reply)  # 4
         _write_event(task, reply.results, expected)  # 5
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
         warnings = lost_keys.record_locations(task.vault, task.host, freed, expected)
@@ -237,20 +238,13 @@ def _frees_location(row: protocol.Row) -> bool:
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
 
 
-def _register_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
-    """Register the host's signing keys centrally as such, and raise an alarm for any of them that is archived."""
+def _check_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
+    """Register the host's signing keys, except in check mode, and raise an alarm for any of them that is archived."""
     signing_keys = _find_signing_keys(task.params["keys"], reply.results)
     if not signing_keys:
         return
-
-    unregistered = signing_keys.keys() - signing_register.find_registered(task.vault, signing_keys)
-    proofs = _gather_proofs(task, reply, sorted(unregistered))
-    now = times.format_time(times.now())
-    entries = []
-    for key_id, proof in proofs.items():
-        row, usage = signing_keys[key_id]
-        entries.append(_build_register_entry(task.host, row, usage, now, proof))
-    signing_register.register_and_log(task.vault, task.log, entries)
+    if not task.check_mode:
+        _register_signing_keys(task, reply, signing_keys)
 
     archived = []
     for key_id, revisions in records.read_revisions(task.vault, sorted(signing_keys)).items():
@@ -259,6 +253,20 @@ def _register_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply
             archived.append(key_id)
     if archived:
         raise_alarm(task.vault, task.log, archived)
+
+
+def _register_signing_keys(
+    task: ControllerTask[protocol.Options], reply: _Reply, signing_keys: Mapping[str, tuple[protocol.Row, str]]
+) -> None:
+    """Add those of the host's signing keys to the signing register that it lacks."""
+    unregistered = signing_keys.keys() - signing_register.find_registered(task.vault, signing_keys)
+    proofs = _gather_proofs(task, reply, sorted(unregistered))
+    now = times.format_time(times.now())
+    entries = []
+    for key_id, proof in proofs.items():
+        row, usage = signing_keys[key_id]
+        entries.append(_build_register_entry(task.host, row, usage, now, proof))
+    signing_register.register_and_log(task.vault, task.log, entries)
 
 
 def _find_signing_keys(
