@@ -25,7 +25,8 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
     if unknown:
         correct = offer(f"Correct the key ID {', '.join(sorted(unknown))}", "correct")
         give = offer("give its certificate", "repeat", keyops_compromised_certificate="FILE")
-        yield f"{correct}, which neither the vault nor a host has, or {give}."
+        omit = offer("If the key never had one, leave it out", "correct")
+        yield f"{correct}, which neither the vault nor a host has, or {give}. {omit}."
     if undecided:
         yield explain_undecided(undecided)
 

@@ -53,6 +53,13 @@ def find_stolen_certificate(simulation: Simulation, compromise: Run) -> dict:
     return {"keyops_compromised_certificate": str(path)}
 
 
+def has_left_no_trace(simulation: Simulation, compromise: Run) -> bool:
+    """Return whether a stolen key never had a certificate, and is on no host in service."""
+    key = simulation.ledger.keys[compromise.variables["keyops_compromised_keys"][0]]
+    hosts = [copy.host for copy in simulation.state.copies if copy.key is key]
+    return not key.certificates and all(host.is_out_of_service for host in hosts)
+
+
 @action
 def investigate(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
     """Do nothing: what a person finds out changes nothing by itself."""

@@ -124,11 +124,12 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 
 @action
-def correct(simulation: Simulation, _remedy: dict, failed: Run) -> None:
-    """Give up a procedure for a host or a freeze that no longer exists. A typing error lasts for one run."""
+def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
     is_host_gone = name and simulation.world.find_host(name) is None
     key_id = failed.variables.get("keyops_unfreeze")
     is_freeze_gone = key_id and not simulation.state.vault.has(f"freezes/{key_id}/")
-    if is_host_gone or is_freeze_gone:
+    is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)
+    if is_host_gone or is_freeze_gone or is_key_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
