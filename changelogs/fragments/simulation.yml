@@ -23,3 +23,4 @@ bugfixes:
   - provision - a run that removes or replaces a decryption key also records the certificates of the host's other keys in the vault.
   - audit - KL010 no longer advises archiving a key that the signing register has.
   - provision, private_key - ``--check`` reports the alarm for a signing key of which the vault has an archive.
+  - request - ``--check`` reports a banned requester's key, and the error says how to replace it.

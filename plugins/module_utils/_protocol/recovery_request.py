@@ -48,9 +48,10 @@ class CreateRequest(TypedDict):
 
 
 class CreateReply(TypedDict):
-    """The signed recovery request, in base64. There is no reply if the request is only predicted."""
+    """The signed recovery request, and who signs it."""
 
-    envelope: str
+    envelope: str  # base64; empty if the request is only predicted
+    signer_id: str  # the ID of the requester's key; empty if check mode has only predicted that key
 
 
 class Row(TypedDict):
@@ -73,4 +74,4 @@ class AgentFiles(TypedDict):
     former_agent_files: list[str]
 
 
-CREATE: Step[CreateRequest, CreateReply | None, Row] = Step("request")
+CREATE: Step[CreateRequest, CreateReply, Row] = Step("request")

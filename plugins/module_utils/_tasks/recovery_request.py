@@ -65,7 +65,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
         _predictions.raise_unless_check_mode(error)
         _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
-        return _build_result(None, True, state_dir, [])
+        return _build_result(None, "", True, state_dir, [])
 
 
 def _create_or_reuse_request(
@@ -90,10 +90,11 @@ def _create_or_reuse_request(
         if existing is None and not task.check_mode:
             created = _create_request(state_dir, desired, signing_key, token, relay.get("post_quantum_key"))  # 3
 
+    signer_id = key_id_of_certificate(certificate)
     if existing is None:
-        return _build_result(created, True, state_dir, [])
+        return _build_result(created, signer_id, True, state_dir, [])
     expiry_warnings = _list_expiry_warnings(existing.request, desired, params["expires_in"])
-    return _build_result(existing, False, state_dir, expiry_warnings)
+    return _build_result(existing, signer_id, False, state_dir, expiry_warnings)
 
 
 @contextlib.contextmanager
@@ -241,15 +242,20 @@ def _read_requester_certificate(pem_or_path: str, signing_key: object) -> bytes:
 
 
 def _build_result(
-    pending: pending_requests.PendingRecovery | None, changed: bool, state_dir: str, expiry_warnings: list[str]
+    pending: pending_requests.PendingRecovery | None,
+    signer_id: str,
+    changed: bool,
+    state_dir: str,
+    expiry_warnings: list[str],
 ) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
     _stored, file_problems = pending_requests.load_all(state_dir)
     warnings = file_problems + expiry_warnings
     if pending is None:
-        return FlowResult(changed, [], warnings=warnings, extra={"request_id": None, "expires": None})
+        relay = protocol.CreateReply(envelope="", signer_id=signer_id)
+        return FlowResult(changed, [], relay=relay, warnings=warnings, extra={"request_id": None, "expires": None})
 
     rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
     extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
-    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope))
+    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id)
     return FlowResult(changed, rows, relay=relay, warnings=warnings, extra=extra)
