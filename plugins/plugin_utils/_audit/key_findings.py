@@ -45,6 +45,10 @@ _ARCHIVE_REFUSED = (
     "The playbook archive refuses it, and says why. If it may have signed, replace it, and keep it until its data is "
     "decrypted. Until then, accept this finding."
 )
+_ARCHIVE_ROTATED = (
+    "Archive it with key_archive, or the playbook archive, before it is lost. Add it to keyops_keys first if the "
+    "current key of its item was delivered or removed."
+)
 _DECLARE_AND_ARCHIVE = (
     "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "
     "without it."
@@ -335,6 +339,8 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
         return _ARCHIVE_REFUSED
     if not key.declared and not key.kept_as:
         return _DECLARE_AND_ARCHIVE
+    if key.kept_as and key.kept_as != EXPORT:
+        return _ARCHIVE_ROTATED
     return ""
 
 
