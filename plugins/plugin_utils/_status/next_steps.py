@@ -121,9 +121,8 @@ def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Colle
     for row in status["retirements"]:
         if row["not_before"]:
             names = ", ".join(row["former_agents"])
-            yield _Step(
-                f"After {row['not_before']}, run the playbook agents to retire {names}. Keep them in lost until then."
-            )
+            text = f"After {row['not_before']}, run the playbook agents to retire {names}"
+            yield _Step(f"{offer(text, 'wait', until=row['not_before'])}. Keep them in lost until then.")
         else:
             yield _Step("Retire the former agents.", "agents")
 

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 from pathlib import Path
 
 from simulation import drill, services
@@ -17,6 +18,15 @@ from simulation.runner import Manner, Simulation
 from simulation.steps import agents, retention
 
 _MAX_EXCHANGES = 8
+
+
+@action
+def wait(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Let a waiting period end, and run ``agents``."""
+    clock = simulation.world.clock
+    remaining = datetime.datetime.fromisoformat(remedy["until"]) - clock.now()
+    clock.advance(seconds=max(remaining.total_seconds(), 0))
+    simulation.run(Run("agents"))
 
 
 @action
