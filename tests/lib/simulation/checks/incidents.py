@@ -86,8 +86,6 @@ def check_retirement(step: Transition) -> Iterator[str]:
     """Require that ``retire_host`` revokes no certificate of a key that another host or a person is known to use."""
     if step.run.playbook != "retire_host" or step.run.check_mode:
         return
-    if step.is_mistyped and step.fault.detail == "vault":
-        return  # only the right vault knows who else has a key; check_mistyped_vault covers the refusal of another
     newly_revoked = step.after.revoked - step.before.ever_revoked
     for host in step.world.hosts:
         if host.name == step.run.variables["keyops_host"] or host.is_out_of_service:

@@ -91,8 +91,6 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
 
 def check_passphrases_are_used(step: Transition) -> Iterator[str]:
     """Require that each file that a run writes for a key with a passphrase is encrypted."""
-    if step.is_mistyped:
-        return  # the run may have seen no item for the key's path
     changed = step.list_changed_files()
     for copy in step.after.copies:
         protected = tuple(item["key"] for item in copy.host.items.values() if "passphrase" in item)
