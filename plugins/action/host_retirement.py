@@ -6,7 +6,14 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    evaluate,
+    iterate_host_variables,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retirement import run
@@ -16,6 +23,13 @@ class ActionModule(LifecycleAction):
     """Check that a host can be retired, and record its retirement."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
     vault_guard = VaultGuard
     vault_required = True
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        return run(task, self._read_declared)
+
+    def _read_declared(self, host: str) -> object:
+        """Return the value of ``keyops_keys`` for a host of the inventory."""
+        _name, variables, _own = next(iterate_host_variables([host], self._variables))
+        return evaluate(self._templar, variables, "keyops_keys")

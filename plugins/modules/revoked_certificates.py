@@ -93,6 +93,11 @@ results:
       description: Why it failed, or V(null).
       type: str
       returned: always
+    recorded:
+      description: Whether the CA has recorded the revocation, so that its next CRL will list it.
+      type: bool
+      returned: if the CRL is withheld
+      version_added: 1.1.0
 serials:
   description: All serial numbers that this task added to the CRL or whose reason it changed, in hexadecimal.
   returned: with RV(crl)

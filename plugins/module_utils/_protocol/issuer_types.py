@@ -51,7 +51,12 @@ class IssuedRow(_OptionalIssued):
     issued: str | None
 
 
-class RevocationRow(TypedDict):
+class _RecordedRevocation(TypedDict, total=False):
+    #: Whether the CA has recorded the revocation. Present only if it withholds its CRL.
+    recorded: bool
+
+
+class RevocationRow(_RecordedRevocation):
     """What an issuer did with one certificate that was to be revoked."""
 
     #: SHA-256 of the certificate's DER.

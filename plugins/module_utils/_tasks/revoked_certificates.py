@@ -61,6 +61,10 @@ except ImportError as error:
     record_missing_library(error)
 
 
+class _CrlWithheld(Exception):
+    """The revocations are recorded, but no CRL is signed."""
+
+
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
     try:
@@ -98,6 +102,13 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for der, certificate in revocable.items():
                 rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
+        except _CrlWithheld as refusal:
+            if not certificates:
+                raise StateError(str(refusal)) from None
+            for der in revocable:
+                rows[der] = build_row(der, "failed", str(refusal))
+                rows[der]["recorded"] = not task.check_mode
+            error_class = StateError.__name__
         except KeyopsError as error:
             if not certificates:
                 raise
@@ -189,7 +200,7 @@ def _revoke(
     warnings += creation_warnings + update.warnings
     if update.refusal:
         # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
-        raise StateError(". ".join([update.refusal, *update.warnings]))
+        raise _CrlWithheld(". ".join([update.refusal, *update.warnings]))
     serials = [revocation.serial for revocation in unlisted]
     return update.is_due, unlisted, {"crl": update.crl.path, "next_update": update.crl.next_update, "serials": serials}
 

@@ -9,10 +9,16 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostRefused, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    BannedRefused,
+    FormatError,
+    HostRefused,
+    ObjectNotFound,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
@@ -72,7 +78,25 @@ def require_eligible_requester(
             f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt. Create a "
             "new request"
         )
-    bans.require_not_banned(vault, {"the requester's key": signer_id})
+    require_unbanned_requester(vault, signer_id)
+
+
+def require_unbanned_requester(vault: Vault, signer_id: str, path: str | None = None) -> None:
+    """Raise BannedRefused if the key that signs a host's recovery requests was reported as compromised.
+
+    Args:
+        path: The key's location if the request is being created; None for a request that is already stored.
+    """
+    if not signer_id or not bans.find(vault, [signer_id]):
+        return
+    if path is None:
+        remedy = offer("Create a new request with another key", "repeat")
+    else:
+        move = offer("move its file away", "move_file", path=path)
+        remedy = f"Use another key, or {move}, so that the playbook request generates a new one"
+    raise BannedRefused(
+        f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned. {remedy}"
+    )
 
 
 def _explain_missing(vault: Vault) -> str:

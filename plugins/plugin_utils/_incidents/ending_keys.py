@@ -135,17 +135,10 @@ def _walk_successful_events(vault: Vault) -> Iterable[Event]:
 
 
 def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[str]) -> set[str]:
-    """Return the IDs of the given keys that the host has had only in PKCS#12 files, which suggests an import.
-
-    The paths come from the archive records in ``survey``, or else from the vault's register of signing keys.
-    """
+    """Return the IDs of the given keys that the host has had only in PKCS#12 files, which suggests an import."""
     imported = set()
     for key_id in key_ids:
-        if key_id in survey.keys:
-            revisions = survey.keys[key_id].key.revisions
-            locations = [record.place for record in revisions if record.host == host]
-        else:
-            locations = [signing_register.find_location(vault, key_id)]
+        locations = host_keys.list_locations(vault, survey, host, key_id)
         if locations and all(reference.is_pkcs12(location) for location in locations):
             imported.add(key_id)
     return imported

@@ -54,6 +54,21 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
     return proven
 
 
+def list_key_hosts(vault: Vault, survey: Survey) -> set[str]:
+    """Return the hosts that have archived a key or registered a signing key. ``survey`` describes all archived keys."""
+    hosts = set(signing_register.read_hosts(vault, _list_names(vault, "signing/")).values())
+    for assessed in survey.keys.values():
+        hosts.update(record.host for record in assessed.key.revisions)
+    return hosts
+
+
+def list_locations(vault: Vault, survey: Survey, host: str, key_id: str) -> list[str]:
+    """Return the locations from which a host has archived a key, or else the one in the register of signing keys."""
+    if key_id in survey.keys:
+        return [record.place for record in survey.keys[key_id].key.revisions if record.host == host]
+    return [signing_register.find_location(vault, key_id)]
+
+
 def _list_names(vault: Vault, prefix: str) -> list[str]:
     """Return the names of the vault objects directly under a top-level path prefix, such as ``signing/``."""
     return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]

@@ -154,6 +154,8 @@ def group_by_status(
             result.waiting.append(certificate.summary)
         else:
             result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
+            if outcome.get("recorded"):  # any later run may publish it, so the vault must know of it now
+                result.newly_revoked[certificate.digest] = "issuer"
             if outcome.get("state") == "failed":
                 problem = outcome.get("problem")
             else:

@@ -94,7 +94,7 @@ class Progress:
     Attributes:
         results: The rows of key_rotation_info, as the run has first found the keys.
         key_ids: For each ID that the user has named, whether the host or the vault knows it.
-        unrecorded: The due decryption keys of which the vault had no record when the run began.
+        unrecorded: The due decryption keys that the vault did not know on this host when the run began.
         fresh_key_ids: The successors that this run has generated.
         removed: The old keys that this run has removed.
         retries: The groups of rejected keys that have yet to be tried apart from the others.

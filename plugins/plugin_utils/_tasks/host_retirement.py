@@ -8,7 +8,7 @@
    vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report.
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
    recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
-3. Certificates are revoked only for keys that are retired with the host (ending_keys.py).
+3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
 """
@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     host_keys,
     retiring_keys,
     revocations,
+    unseen_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -39,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke."""
     params = task.params
     host = params["host"]
@@ -47,7 +48,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
-        task = replace(task, vault=PredictedVault(task.vault, {}))
+        task = replace(task, vault=PredictedVault.of(task.vault))
 
     known_state = host_states.read(task.vault, host)
     state = known_state.state
@@ -75,6 +76,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host})
     keys = ending_keys.classify(task.vault, survey, retiring)
     revoked = _record_revocations(task, survey, keys.ending, search)  # 3
+    if revoked.to_revoke:
+        locations = []
+        for key_id in keys.ending:
+            locations += host_keys.list_locations(task.vault, survey, host, key_id)
+        unseen_hosts.require_none(task.vault, survey, locations, retiring.others, read_declared)
     changed = bool(revoked.newly_revoked)
     if (params["record"] or params["finish"]) and state != host_states.RETIRED:  # 4
         _record_host_state(task, host_states.RETIRED)

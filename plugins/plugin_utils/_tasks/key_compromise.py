@@ -54,7 +54,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
-        task = replace(task, vault=PredictedVault(task.vault, {}))
+        task = replace(task, vault=PredictedVault.of(task.vault))
     survey = read_survey(task.vault, params["recovery_groups"])
 
     given_certificates = _read_certificate(params["certificate"])

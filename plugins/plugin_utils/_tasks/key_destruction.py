@@ -15,6 +15,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
@@ -55,6 +56,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     For archived keys, a signed certificate of destruction is written if the option ``certificate`` is set.
     """
+    if task.check_mode:
+        task = replace(task, vault=PredictedVault.of(task.vault))
     decision_id = check_id(task.params["decision_id"], "decision_id")
     decision = decisions.read(task.vault, decision_id)
     purpose = task.params["purpose"]
@@ -121,12 +124,12 @@ def _destroy_old_shares(
     """
     shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
-        if batch.paths and not task.check_mode:
+        if not batch.paths:
+            continue
+        if not task.check_mode:
             keys = [(key_id, batch.description) for key_id in sorted(batch.key_ids)]
             task.log.write(decision.purpose, "success", keys, f"decision {decision_id}: {decision.reason}")
-            task.vault.destroy(batch.paths)
-        elif isinstance(task.vault, PredictedVault):
-            task.vault.destroy(batch.paths)  # only in memory, so that the caller can predict its next step
+        task.vault.destroy(batch.paths)
     return shares.build_result()
 
 

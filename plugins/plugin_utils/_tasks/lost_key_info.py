@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest, suggest_path
 
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
@@ -76,6 +76,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
     request_id = _find_open_request(reply.relay["requests"], rows, lost)
+    if request_id:
+        _require_no_mistyped_item(items_by_location, expected, rows)
     return {
         **reply.raw,
         "results": rows,
@@ -101,6 +103,26 @@ def _find_open_request(
         if own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"]):
             return request["request_id"]
     return None
+
+
+def _require_no_mistyped_item(
+    items_by_location: Mapping[str, protocol.KeyItem], expected: Collection[str], rows: list[protocol.Row]
+) -> None:
+    """Raise OptionError if an open request could restore a key without its passphrase, because of a mistyped item.
+
+    The sign is a lost key that no item names, beside an item with a similar path, a passphrase and no archived key.
+    """
+    unnamed = [row["key"] for row in rows if row["state"] == "lost" and not row["named"]]
+    for location, item in items_by_location.items():
+        if not item["passphrase"] or location in expected:
+            continue
+        suggestion = suggest_path(location, unnamed)
+        if suggestion:
+            remedy = offer("Correct the path, or add an item for the lost key", "correct")
+            raise OptionError(
+                f"keys: no key was archived from {location}{suggestion}. The open recovery request would restore the "
+                f"lost key without this item's passphrase. {remedy}."
+            )
 
 
 def _explain_request_problem(

@@ -106,7 +106,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     directory = _prepare_letters_directory(task)
     event_log.require_not_migrated(task.vault)
     if task.check_mode:
-        task = replace(task, vault=PredictedVault(task.vault, {}))
+        task = replace(task, vault=PredictedVault.of(task.vault))
 
     work = _Round(task, groups)
     outbox = Outbox(task.vault, directory, task.check_mode)

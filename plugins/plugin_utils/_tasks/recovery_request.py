@@ -17,7 +17,6 @@ from dataclasses import dataclass, field
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    BannedRefused,
     FrozenRefused,
     ObjectNotFound,
     OptionError,
@@ -49,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, bans, host_states, write_offs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
@@ -94,7 +93,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, archived.revisions)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair)
         reply = task.call(protocol.CREATE, relay, keys=items)
-        _require_unbanned_requester(task, reply.relay["signer_id"])
+        stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
@@ -105,17 +104,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
     return _store_request(task, key_ids, reply.relay["envelope"], result)
-
-
-def _require_unbanned_requester(task: ControllerTask[protocol.Options], signer_id: str) -> None:
-    """Raise BannedRefused if the key that signs the host's recovery requests was reported as compromised."""
-    if not signer_id or not bans.find(task.vault, [signer_id]):
-        return
-    remedy = offer("move its file away", "move_file", path=task.params["signing_key"])
-    raise BannedRefused(
-        f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned. Use another "
-        f"key, or {remedy}, so that the playbook request generates a new one"
-    )
 
 
 def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list[str], list[str]]:

@@ -19,7 +19,7 @@ rotate calls this module again afterwards (rotation_progress.py).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -179,7 +179,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         key_rotation_info.require_vault(task, [key.row for key in planned])
     state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
     progress.results = [key.build_result_row() for key in planned]
-    progress.unrecorded = [key.key for key in planned if depends_on_sharing(key) and not key.has_record]
+    progress.unrecorded = _list_unrecorded(planned, task.expected or {})
     reply = state.inspections.build_reply(keys)
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
 
@@ -195,6 +195,20 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     for item in required_archives.list_required(task.params["keys"], task.policy, task.params["recovery_groups"]):
         if item["key"] in keys:
             progress.fail(item["key"], _explain_required_archive(item["key"]))
+
+
+def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:
+    """Return the due decryption keys that the vault does not expect on this host, so that it knows no sharers either.
+
+    A key may have a record only under the host's former name.
+    """
+    expected_ids = set(expected.values())
+    unrecorded = []
+    for key in planned:
+        is_known_here = key.has_record and key.row["key_id"] in expected_ids
+        if depends_on_sharing(key) and not is_known_here:
+            unrecorded.append(key.key)
+    return unrecorded
 
 
 def _warn_of_new_keys(state: RotationState) -> None:

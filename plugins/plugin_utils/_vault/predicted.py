@@ -21,6 +21,11 @@ class PredictedVault(Vault):
         self._objects = dict(objects)
         self._destroyed: set[str] = set()
 
+    @classmethod
+    def of(cls, vault: Vault) -> PredictedVault:
+        """Return a view of a vault. A caller's view is reused, so that the caller sees the predicted changes too."""
+        return vault if isinstance(vault, cls) else cls(vault, {})
+
     def close(self) -> None:
         """Leave the underlying vault open; the caller that opened it closes it."""
 

@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Refuse a retirement while the vault cannot tell whether another host of the inventory shares the keys.
+
+The vault learns a host's keys when the host is provisioned. Until then, and in a vault that a mistyped path has
+created, the only sign of a copy is the inventory: a copy usually keeps the name of its file.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection, Iterator, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_MAX_NAMED_HOSTS = 10
+
+#: Returns the value of ``keyops_keys`` for a host of the inventory. It is not validated.
+ReadDeclared = Callable[[str], object]
+
+
+def require_none(
+    vault: Vault, survey: Survey, locations: Collection[str], hosts: Collection[str], read_declared: ReadDeclared
+) -> None:
+    """Raise OptionError if a host whose keys the vault has never seen declares a file named like one of these keys.
+
+    Args:
+        locations: The paths of the keys whose certificates are about to be revoked.
+        hosts: The other hosts of the inventory.
+    """
+    names = {_shorten(location) for location in locations}
+    candidates = set(hosts) - host_keys.list_key_hosts(vault, survey)
+    unseen = []
+    for host in host_keys.list_in_service(vault, candidates):
+        has_same_name = not names.isdisjoint(_list_certified_names(read_declared(host)))
+        # A host that only has copies of signing keys has registered none, but has reported their certificates.
+        if has_same_name and not key_notes.read_certificates(vault, (), host):
+            unseen.append(host)
+    if not unseen:
+        return
+
+    listed = escape_controls(", ".join(unseen[:_MAX_NAMED_HOSTS]))
+    correct = offer("If keyops_vault is wrong, correct it", "correct")
+    provision = offer("run provision on these hosts", "run", playbook="provision")
+    raise OptionError(
+        f"host: the vault ({vault.address}) knows no key of {listed}, where keyops_keys has a file of the same name as "
+        f"one of this host's. If that is a copy, the retirement would revoke a certificate in use, so nothing was "
+        f"revoked or removed. {correct}. Otherwise {provision}, or take them out of the inventory, and run this again."
+    )
+
+
+def _list_certified_names(declared: object) -> Iterator[str]:
+    """Yield the shortened file name of each item of ``keyops_keys`` that has or requests a certificate."""
+    if not isinstance(declared, list):
+        return
+    for item in declared:
+        if not isinstance(item, Mapping) or item.get("state") == "absent":
+            continue
+        if item.get("key") and (item.get("certificate") or item.get("request")):
+            yield _shorten(str(item["key"]))
+
+
+def _shorten(location: str) -> str:
+    """Return a file's name without suffixes, which is the same for a key, its successor and its predecessors."""
+    return os.path.basename(location).partition(".")[0]
