@@ -107,6 +107,7 @@ def test_a_revision_is_retired_only_with_the_duty_destroyer(site, monkeypatch):
     assert "set keyops_destroyer_vault to a login with the duty destroyer" in problem
     with pytest.raises(VaultForbidden):
         run_with_destroyer(site, "migrator")
+    assert run_with_destroyer(site, "destroyer", check_mode=True)["changed"]
     assert site.count_first_shares("mail1") == 3
 
     assert run_with_destroyer(site, "destroyer")["converged"]
@@ -115,12 +116,12 @@ def test_a_revision_is_retired_only_with_the_duty_destroyer(site, monkeypatch):
     assert [row["state"] for row in site.destroy("mail1")["results"]] == ["destroyed"]
 
 
-def run_with_destroyer(site, duty):
+def run_with_destroyer(site, duty, **options):
     """Run the module as its action does, which opens ``destroyer_vault``."""
     build_task = story.ControllerTask
     with open_vault(site.logins[duty]) as destroyer, pytest.MonkeyPatch.context() as patch:
         patch.setattr(story, "ControllerTask", partial(build_task, vaults={"destroyer_vault": destroyer}))
-        return site.officer.run()
+        return site.officer.run(**options)
 
 
 def test_a_forged_mark_does_not_mislead_the_destroyer(site):

@@ -40,8 +40,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
-def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared) -> TaskResult:
-    """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke."""
+def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared | None = None) -> TaskResult:
+    """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
+
+    ``read_declared`` gives the keys of other hosts. Without it, only the vault tells which keys they share.
+    """
     params = task.params
     host = params["host"]
     check_reason(params["reason"])
@@ -76,7 +79,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host})
     keys = ending_keys.classify(task.vault, survey, retiring)
     revoked = _record_revocations(task, survey, keys.ending, search)  # 3
-    if revoked.to_revoke:
+    if revoked.to_revoke and read_declared:
         locations = []
         for key_id in keys.ending:
             locations += host_keys.list_locations(task.vault, survey, host, key_id)

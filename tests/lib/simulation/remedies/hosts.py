@@ -17,7 +17,7 @@ from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
-from simulation.remedies.registry import HANDLERS, action, run_and_follow
+from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Simulation
 
 #: An operator gives up a key only after the other remedies have failed this often.
@@ -79,22 +79,6 @@ def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         host, name = found
         del host.items[name]
         simulation.counts["remedy: an item is given up"] += 1
-
-
-@action
-def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Run ``archive`` while a key's item is present. A key gets its own item unless another one leads to it."""
-    if not is_beside_declared_key(simulation, remedy["key"]):
-        HANDLERS["add_item"](simulation, remedy, failed)
-    found = find_item(simulation, remedy["key"])
-    if found is None:
-        return
-    host, name = found
-    item = host.items[name]
-    state = item.pop("state", None)
-    run_and_follow(simulation, Run("archive", limit=host.name))
-    if state:
-        item["state"] = state
 
 
 @action

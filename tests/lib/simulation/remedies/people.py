@@ -13,7 +13,7 @@ from simulation import drill, services
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.remedies import hosts
-from simulation.remedies.registry import action
+from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, retention
 
@@ -77,6 +77,22 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     for copy in simulation.state.copies:
         if copy.path == remedy.get("key") and copy.host.is_out_of_service and not copy.shows_signing:
             _declare(simulation, copy)  # its host is being retired
+
+
+@action
+def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Run ``archive`` while a key's item is present. A key gets its own item unless another one leads to it."""
+    if not hosts.is_beside_declared_key(simulation, remedy["key"]):
+        add_item(simulation, remedy, failed)
+    found = hosts.find_item(simulation, remedy["key"])
+    if found is None:
+        return
+    host, name = found
+    item = host.items[name]
+    state = item.pop("state", None)
+    run_and_follow(simulation, Run("archive", limit=host.name))
+    if state:
+        item["state"] = state
 
 
 def declare_copy(simulation: Simulation, key: Key | None) -> None:

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_path
 
 
 @pytest.fixture
@@ -220,3 +221,11 @@ def test_a_rebuilt_host_is_found_by_owner_or_former_name(host: story.Machine) ->
         known(host, former_host="mial1")
     host.hosts = ["mail1", "post"]
     assert known(host, keys=keys, key_owner="mail1") == {}, "mail1 still exists, so these are its keys"
+
+
+@pytest.mark.parametrize(
+    ("path", "expected"),
+    [("/keys/mail.kye", True), ("/key/mail.key", True), ("/keys/signing.key", False), ("/keys/www.key", False)],
+)
+def test_only_a_path_with_a_similar_file_name_counts_as_mistyped(path: str, expected: bool) -> None:
+    assert bool(suggest_path(path, ["/keys/mail.key"])) == expected

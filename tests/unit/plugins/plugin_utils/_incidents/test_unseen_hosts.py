@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A retirement waits for the hosts that may share a key, and for no others."""
+
+from __future__ import annotations
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import unseen_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+SAME_NAME = {"key": "/etc/ssl/www.key", "certificate": "/etc/ssl/www.pem"}
+
+
+@pytest.fixture
+def vault(scene):
+    """A vault that knows a key of the host ``known``."""
+    host = scene.machine("known")
+    scene.generate(host, "web.key", "authentication")
+    with open_vault({"backend": "sqlite", "path": str(host.vault_path)}) as opened:
+        yield opened
+
+
+def require_none(vault, host, declared):
+    unseen_hosts.require_none(vault, read_survey(vault, []), ["/keys/www.key.next"], [host], lambda _host: declared)
+
+
+@pytest.mark.parametrize("item", [SAME_NAME, {"key": "/etc/ssl/www.pem", "request": {"subject": "CN=www"}}])
+def test_an_unknown_host_with_a_file_of_the_same_name_is_named(vault, item):
+    with pytest.raises(OptionError, match=r"knows no key of new, .* run provision on these hosts"):
+        require_none(vault, "new", [item])
+
+
+@pytest.mark.parametrize(
+    "declared",
+    [
+        None,
+        "a mistake",
+        ["a mistake"],
+        [{**SAME_NAME, "key": "/etc/ssl/smtp.key"}],
+        [{**SAME_NAME, "state": "absent"}],
+        [{"key": "/etc/ssl/www.key"}],
+    ],
+)
+def test_an_unknown_host_without_such_a_certified_key_does_not_count(vault, declared):
+    require_none(vault, "new", declared)
+
+
+def test_a_known_or_retired_host_does_not_count(vault):
+    require_none(vault, "known", [SAME_NAME])
+    host_states.add(vault, "old", host_states.RETIRED, "scrapped")
+    require_none(vault, "old", [SAME_NAME])
