@@ -31,3 +31,4 @@ bugfixes:
   - recover, agents - the error for a request that a banned key has signed says to create a new request, not to rotate.
   - decide, compromise - an unfreeze after a rollback, and an unknown stolen key without a certificate, now have a remedy.
   - audit - KL010 says that the old key of a delivered key needs its own item.
+  - restore_host - requests the keys again if the vault lacks or refuses the host's open request, instead of failing until that expires.

@@ -162,7 +162,9 @@ lost:
   elements: dict
   version_added: 1.1.0
 open_request_id:
-  description: The last of RV(open_requests) that covers all of RV(lost) and only keys of RV(results), or V(null).
+  description: >-
+    The last of RV(open_requests) that covers all of RV(lost) and only keys of RV(results), or V(null). A request that
+    the vault lacks or refuses does not count.
   returned: success
   type: str
   version_added: 1.1.0

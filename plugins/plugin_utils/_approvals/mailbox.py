@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import LetterRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DONE,
     STEPS,
@@ -139,7 +140,8 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
 
     created = vault.create({paths.mailbox(number + 1): Mailbox(desired_ids).dump()})
     if not created:
-        raise VaultUnavailable("another run of the playbook agents is writing letters; run it again afterwards")
+        remedy = offer("run it again afterwards", "repeat")
+        raise VaultUnavailable(f"another run of the playbook agents is writing letters; {remedy}")
     return True
 
 

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     HostRefused,
     ObjectNotFound,
+    VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
@@ -44,7 +45,8 @@ def read(vault: Vault, request_id: str) -> bytes:
     objects = vault.read([path])
     if not objects:
         cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
-        raise ObjectNotFound(f"{cause}: compare the ID {request_id} with what the owner's host shows")
+        remedy = offer(f"compare the ID {request_id} with what the owner's host shows", "correct")
+        raise ObjectNotFound(f"{cause}: {remedy}")
     return objects[path]
 
 
@@ -52,6 +54,20 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
     """Return the key IDs in an unverified recovery request, only to choose what to fetch; the agent verifies it."""
     with _add_request_id_to_errors(request_id):
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
+
+
+def can_continue(vault: Vault, request_id: str) -> bool:
+    """Return whether a request that is open on a host can still lead to a recovery.
+
+    The vault lacks it if the run that created it was killed, or if an older backup was restored.
+    """
+    try:
+        require_eligible_requester(vault, read(vault, request_id))
+    except VaultForbidden:
+        return True  # only a credential that may recover keys can tell
+    except (ObjectNotFound, HostRefused, BannedRefused):
+        return False
+    return True
 
 
 def require_eligible_requester(
@@ -74,9 +90,9 @@ def require_eligible_requester(
     if state is None:
         state = host_states.require_in_service(vault, request.host)
     if state.voids_request(request.created):
+        remedy = offer("Create a new request with another reason", "request_again", key_id=request.key_ids[0])
         raise HostRefused(
-            f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt. Create a "
-            "new request"
+            f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt. {remedy}"
         )
     require_unbanned_requester(vault, signer_id)
 

@@ -16,6 +16,7 @@ from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -42,7 +43,8 @@ class KeyHistory:
     def explain_unknown_owner(self, key_owner: str) -> str:
         """Return the error message for an owner without archived keys, which suggests a similar name."""
         nearest = suggest(key_owner, self.owners)
-        return f"key_owner: the vault has no key of {key_owner!r}{nearest}; look the owner up with the playbook status"
+        remedy = offer("look the owner up with the playbook status", "correct")
+        return f"key_owner: the vault has no key of {key_owner!r}{nearest}; {remedy}"
 
 
 def read(vault: Vault, key_owner: str) -> KeyHistory:

@@ -101,7 +101,8 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
 
         for key_id, revisions in current.items():
             if not revisions:
-                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}")
+                remedy = offer("look it up with the playbook status", "correct")
+                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}; {remedy}")
             if share_finder:
                 digests = share_digests[key_id]
             else:

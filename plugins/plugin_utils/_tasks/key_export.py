@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -144,7 +145,10 @@ def _check_export_allowed(
         key_id = row["key_id"]
         usage = row["usage"]
         if key_id in frozen:
-            raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}")
+            remedy = offer(
+                f"To replace it, run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id
+            )
+            raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}. {remedy}")
         if usage not in signing_usages:
             check_against_vault(key_id, key_id in registered_usages, None)
         elif key_id in registered_usages and registered_usages[key_id] != usage:

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest, suggest_path
@@ -75,7 +76,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
-    request_id = _find_open_request(reply.relay["requests"], rows, lost)
+    request_id = _find_open_request(task.vault, reply.relay["requests"], rows, lost)
     if request_id:
         _require_no_mistyped_item(items_by_location, expected, rows)
     return {
@@ -91,16 +92,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _find_open_request(
-    requests: list[protocol.PendingRequest], rows: list[protocol.Row], lost: list[protocol.Row]
+    vault: Vault, requests: list[protocol.PendingRequest], rows: list[protocol.Row], lost: list[protocol.Row]
 ) -> str | None:
-    """Return the ID of the last open request that covers all lost keys, and only keys of this host.
+    """Return the ID of the last usable request that covers all lost keys, and only keys of this host.
 
     It may include a key that is present, because a killed run may have restored that without recording it.
     """
     own_ids = {row["key_id"] for row in rows}
     lost_ids = {row["key_id"] for row in lost}
     for request in reversed(requests):
-        if own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"]):
+        fits = own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"])
+        if fits and stored_requests.can_continue(vault, request["request_id"]):
             return request["request_id"]
     return None
 
