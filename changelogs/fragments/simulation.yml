@@ -26,7 +26,7 @@ bugfixes:
   - request - ``--check`` reports a banned requester's key, and the error says how to replace it.
   - compromise, retire_host - the vault also notes a revocation that the CA has recorded while it withholds its CRL, so that lost records cannot undo it.
   - retire_host - refuses to revoke while a host of which the vault knows no key declares a key file of the same name.
-  - restore_host - refuses to restore a key without its passphrase because the path in its item is mistyped.
+  - recover, restore_host - refuse to restore a key without its passphrase because the path in its item is mistyped.
   - rotate role - no longer splits a shared decryption key that the vault knows only under a host's former name.
   - recover, agents - the error for a request that a banned key has signed says to create a new request, not to rotate.
   - decide, compromise - an unfreeze after a rollback, and an unknown stolen key without a certificate, now have a remedy.

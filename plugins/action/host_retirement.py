@@ -30,6 +30,8 @@ class ActionModule(LifecycleAction):
         return run(task, self._read_declared)
 
     def _read_declared(self, host: str) -> object:
-        """Return the value of ``keyops_keys`` for a host of the inventory."""
+        """Return the value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""
         _name, variables, _own = next(iterate_host_variables([host], self._variables))
+        if not variables.get("keyops_keys"):
+            return []
         return evaluate(self._templar, variables, "keyops_keys")

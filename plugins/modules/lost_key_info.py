@@ -30,6 +30,14 @@ options:
       Check only these key references. By default, every location on the host with an archived key is checked.
     type: list
     elements: str
+  unlisted_destinations:
+    description: >-
+      Locations without an item, to which keys are about to be recovered. The task fails if a key was archived from one
+      of them while an item of O(keys) has a passphrase and no archived key, because that item is probably mistyped.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.1.0
   keys:
     description: >-
       The keys that are expected on the host, with their passphrases and PINs, if any. The filter
@@ -196,6 +204,7 @@ ARGUMENT_SPEC = {
     "former_host": {"type": "str"},
     "key_owner": {"type": "str", "no_log": False},
     "places": {"type": "list", "elements": "str"},
+    "unlisted_destinations": {"type": "list", "elements": "str", "default": []},
     **_options.LOST_KEY_INFO_KEYS,
 }
 

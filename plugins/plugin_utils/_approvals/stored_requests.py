@@ -108,7 +108,7 @@ def require_unbanned_requester(vault: Vault, signer_id: str, path: str | None = 
     if path is None:
         remedy = offer("Create a new request with another key", "repeat")
     else:
-        move = offer("move its file away", "move_file", path=path)
+        move = offer(f"move {path} away", "move_file", path=path)
         remedy = f"Use another key, or {move}, so that the playbook request generates a new one"
     raise BannedRefused(
         f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned. {remedy}"

@@ -51,6 +51,7 @@ class RevocationStatus:
             records may have been lost since.
         done: A line for each revoked certificate.
         by_hand: A line for each certificate that is in ``to_revoke``, or whose revocation a CA failed to confirm.
+        unpublished: A line for each certificate whose revocation a CA has recorded, while it withholds its CRL.
         waiting: A line for each certificate that is not revoked until its key is replaced.
         self_signed: A line for each certificate that no CA can revoke.
     """
@@ -60,6 +61,7 @@ class RevocationStatus:
     to_confirm: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
     by_hand: list[str] = field(default_factory=list)
+    unpublished: list[str] = field(default_factory=list)
     waiting: list[str] = field(default_factory=list)
     self_signed: list[str] = field(default_factory=list)
 
@@ -68,18 +70,23 @@ class RevocationStatus:
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
             ("To be revoked by hand", self.by_hand),
+            ("Recorded by the CA, but on no CRL yet", self.unpublished),
             ("Not revoked before its key is replaced", self.waiting),
             ("Self-signed, so remove it wherever it is trusted", self.self_signed),
         ]
 
     def list_remaining_steps(self) -> list[str]:
-        """Return a message that asks the operator to have the remaining certificates revoked; empty if none remain."""
-        if not self.by_hand:
-            return []
-        remedy = "then give their serial numbers as keyops_revoked_by_hand"
-        by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
-        other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
-        return [f"{by_hand} {other}"]
+        """Return the messages that tell the operator how to finish the revocations; empty if none remain."""
+        steps = []
+        if self.unpublished:
+            remedy = offer("Do what the report says about it, and run this again.", "repeat")
+            steps.append(f"A CA withholds its CRL, so {len(self.unpublished)} certificate(s) are still valid. {remedy}")
+        if self.by_hand:
+            remedy = "then give their serial numbers as keyops_revoked_by_hand"
+            by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
+            other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
+            steps.append(f"{by_hand} {other}")
+        return steps
 
 
 def read_certificates(
@@ -146,6 +153,10 @@ def group_by_status(
             result.done.append(certificate.summary)
             if not is_noted:
                 result.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
+        elif outcome.get("recorded"):
+            result.unpublished.append(f"{certificate.summary}: {outcome.get('problem')}")
+            if not is_noted:  # any later run may publish it, so the vault must know of it now
+                result.newly_revoked[certificate.digest] = "issuer"
         elif is_noted:
             _add_noted(result, certificate, outcome, certificate.key_id in keys_in_use)
         elif certificate.description["self_signed"]:
@@ -154,8 +165,6 @@ def group_by_status(
             result.waiting.append(certificate.summary)
         else:
             result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
-            if outcome.get("recorded"):  # any later run may publish it, so the vault must know of it now
-                result.newly_revoked[certificate.digest] = "issuer"
             if outcome.get("state") == "failed":
                 problem = outcome.get("problem")
             else:

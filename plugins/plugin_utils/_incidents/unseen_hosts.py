@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _MAX_NAMED_HOSTS = 10
 
-#: Returns the value of ``keyops_keys`` for a host of the inventory. It is not validated.
+#: Returns the unvalidated value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated.
 ReadDeclared = Callable[[str], object]
 
 
@@ -40,9 +40,10 @@ def require_none(
     candidates = set(hosts) - host_keys.list_key_hosts(vault, survey)
     unseen = []
     for host in host_keys.list_in_service(vault, candidates):
-        has_same_name = not names.isdisjoint(_list_certified_names(read_declared(host)))
+        declared = read_declared(host)
+        may_have_same_name = declared is None or not names.isdisjoint(_list_certified_names(declared))
         # A host that only has copies of signing keys has registered none, but has reported their certificates.
-        if has_same_name and not key_notes.read_certificates(vault, (), host):
+        if may_have_same_name and not key_notes.read_certificates(vault, (), host):
             unseen.append(host)
     if not unseen:
         return
@@ -52,8 +53,9 @@ def require_none(
     provision = offer("run provision on these hosts", "run", playbook="provision")
     raise OptionError(
         f"host: the vault ({vault.address}) knows no key of {listed}, where keyops_keys has a file of the same name as "
-        f"one of this host's. If that is a copy, the retirement would revoke a certificate in use, so nothing was "
-        f"revoked or removed. {correct}. Otherwise {provision}, or take them out of the inventory, and run this again."
+        "one of this host's, or cannot be evaluated. If it has a copy, the retirement would revoke a certificate in "
+        f"use, so nothing was revoked or removed. {correct}. Otherwise {provision}, or take them out of the inventory, "
+        "and run this again."
     )
 
 

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest, suggest_path
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
@@ -41,6 +41,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     has_requested_locations = task.params["places"] is not None
     items_by_location = {location_notes.normalize(item["key"]): item for item in task.params["keys"]}
     expected, locations, reply = _inspect_host(task, items_by_location)  # 1, 2
+    _require_no_mistyped_item(items_by_location, expected, task.params["unlisted_destinations"])
 
     not_lost = set()
     for location, row in zip(locations, reply.results):
@@ -77,8 +78,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
     request_id = _find_open_request(task.vault, reply.relay["requests"], rows, lost)
-    if request_id:
-        _require_no_mistyped_item(items_by_location, expected, rows)
     return {
         **reply.raw,
         "results": rows,
@@ -108,23 +107,24 @@ def _find_open_request(
 
 
 def _require_no_mistyped_item(
-    items_by_location: Mapping[str, protocol.KeyItem], expected: Collection[str], rows: list[protocol.Row]
+    items_by_location: Mapping[str, protocol.KeyItem], expected: Collection[str], destinations: Iterable[str]
 ) -> None:
-    """Raise OptionError if an open request could restore a key without its passphrase, because of a mistyped item.
+    """Raise OptionError if a recovery would drop a key's passphrase, because the path in its item is mistyped.
 
-    The sign is a lost key that no item names, beside an item with a similar path, a passphrase and no archived key.
+    The sign is a key that returns to its location although no item names that, while an item has a passphrase but no
+    archived key. ``expected`` has the locations of the host's archived keys.
     """
-    unnamed = [row["key"] for row in rows if row["state"] == "lost" and not row["named"]]
-    for location, item in items_by_location.items():
-        if not item["passphrase"] or location in expected:
-            continue
-        suggestion = suggest_path(location, unnamed)
-        if suggestion:
-            remedy = offer("Correct the path, or add an item for the lost key", "correct")
-            raise OptionError(
-                f"keys: no key was archived from {location}{suggestion}. The open recovery request would restore the "
-                f"lost key without this item's passphrase. {remedy}."
-            )
+    locations = {location_notes.normalize(destination) for destination in destinations}
+    without_item = sorted(locations.intersection(expected).difference(items_by_location))
+    without_key = [path for path, item in items_by_location.items() if item["passphrase"] and path not in expected]
+    if not without_item or not without_key:
+        return
+    remedy = offer("If that path is mistyped, correct it", "correct")
+    raise OptionError(
+        f"keys: {without_item[0]} has no item, so it would be restored without a passphrase. The item {without_key[0]} "
+        f"has one, but no key was archived from there. {remedy}. Otherwise add an item for {without_item[0]}, or give "
+        "its options in keyops_recover_keys."
+    )
 
 
 def _explain_request_problem(

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import difflib
-import os
 from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
@@ -17,18 +16,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def suggest(value: object, names: Collection[str]) -> str:
     """Return a "did you mean" suffix with the name closest to ``value``, or an empty string if none is close."""
     return _format_hint(difflib.get_close_matches(str(value), names, n=1))
-
-
-def suggest_path(path: str, paths: Iterable[str]) -> str:
-    """Return a "did you mean" suffix with a path that differs from ``path`` by a typing error, or an empty string.
-
-    Long paths in one directory are all similar, so the file names must be close too.
-    """
-    candidates = []
-    for candidate in paths:
-        if difflib.get_close_matches(os.path.basename(path), [os.path.basename(candidate)], cutoff=0.8):
-            candidates.append(candidate)
-    return suggest(path, candidates)
 
 
 def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:

@@ -22,6 +22,18 @@
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
+- name: Refuse to drop a passphrase because an item's path is mistyped
+  keyops.lifecycle.lost_key_info:
+    vault: "{{ keyops_vault }}"
+    keys: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
+    unlisted_destinations: "{{ __keyops_unlisted }}"
+    former_host: "{{ keyops_former_host | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  vars:
+    __keyops_unlisted: >-
+      {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(keyops_keys | map(attribute='key')) }}
+  when: keyops_recover_keys is not defined and __keyops_unlisted | length > 0
+
 - name: Recover the keys
   block:
     - name: Restore the keys

@@ -13,12 +13,16 @@ import pytest
 import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyNotFound, ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyLost,
+    KeyNotFound,
+    ObjectNotFound,
+    OptionError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_path
 
 
 @pytest.fixture
@@ -223,9 +227,14 @@ def test_a_rebuilt_host_is_found_by_owner_or_former_name(host: story.Machine) ->
     assert known(host, keys=keys, key_owner="mail1") == {}, "mail1 still exists, so these are its keys"
 
 
-@pytest.mark.parametrize(
-    ("path", "expected"),
-    [("/keys/mail.kye", True), ("/key/mail.key", True), ("/keys/signing.key", False), ("/keys/www.key", False)],
-)
-def test_only_a_path_with_a_similar_file_name_counts_as_mistyped(path: str, expected: bool) -> None:
-    assert bool(suggest_path(path, ["/keys/mail.key"])) == expected
+def test_a_recovery_to_a_path_without_an_item_is_refused_only_beside_a_mistyped_item(host: story.Machine) -> None:
+    lose(host, "mail.key")
+    archived = str(host.folder / "mail.key")
+    mistyped = {"key": str(host.folder / "mail"), "passphrase": "secret"}
+    with pytest.raises(OptionError, match=r"mail\.key has no item, so it would be restored without a passphrase"):
+        known(host, keys=[mistyped], unlisted_destinations=[archived])
+
+    new_location = str(host.folder / "copy.key")
+    assert known(host, keys=[mistyped], unlisted_destinations=[new_location])["mail.key"]["state"] == "lost"
+    unprotected = {"key": mistyped["key"]}
+    assert known(host, keys=[unprotected], unlisted_destinations=[archived])["mail.key"]["state"] == "lost"

@@ -30,16 +30,16 @@ def require_none(vault, host, declared):
     unseen_hosts.require_none(vault, read_survey(vault, []), ["/keys/www.key.next"], [host], lambda _host: declared)
 
 
-@pytest.mark.parametrize("item", [SAME_NAME, {"key": "/etc/ssl/www.pem", "request": {"subject": "CN=www"}}])
-def test_an_unknown_host_with_a_file_of_the_same_name_is_named(vault, item):
+@pytest.mark.parametrize("declared", [[SAME_NAME], [{"key": "/www.pem", "request": {"subject": "CN=www"}}], None])
+def test_an_unknown_host_that_may_have_a_file_of_the_same_name_is_named(vault, declared):
     with pytest.raises(OptionError, match=r"knows no key of new, .* run provision on these hosts"):
-        require_none(vault, "new", [item])
+        require_none(vault, "new", declared)
 
 
 @pytest.mark.parametrize(
     "declared",
     [
-        None,
+        [],
         "a mistake",
         ["a mistake"],
         [{**SAME_NAME, "key": "/etc/ssl/smtp.key"}],
