@@ -191,7 +191,7 @@ def test_compromise_does_not_report_what_only_the_vault_notes(site):
 
     report = site.compromise("first")
     assert report["left"] and "Revoked:" not in report["lines"] and WITHHELD in " ".join(report["lines"])
-    assert "correct that and run again" in " ".join(report["left"])
+    assert "A CA withholds its CRL, so 1 certificate(s) are still valid" in " ".join(report["left"])
     assert "retire_host" not in " ".join(report["lines"]), "repeating it would retire a host that was rebuilt"
     assert site.find_crl() is None
     for name in ("second", "first"):
