@@ -32,3 +32,4 @@ bugfixes:
   - decide, compromise - an unfreeze after a rollback, and an unknown stolen key without a certificate, now have a remedy.
   - audit - KL010 says that the old key of a delivered key needs its own item.
   - restore_host - requests the keys again if the vault lacks or refuses the host's open request, instead of failing until that expires.
+  - provision - ``--check`` predicts the failure for a new certificate of a key whose destruction is unfinished.

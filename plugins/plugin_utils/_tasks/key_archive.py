@@ -98,6 +98,7 @@ def run(
     facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None,
     owners: Mapping[str, str] | None = None,
     new_keys: Collection[str] = (),
+    certified_ids: Collection[str] = (),
 ) -> TaskResult:
     """Encrypt the task's eligible private keys, store them in the central archive, and return the task's result.
 
@@ -106,6 +107,7 @@ def run(
         owners: The owners by key ID, which replace the option ``key_owner``. Only key_import passes them, and it
             reports refusals itself.
         new_keys: In check mode, the locations at which a real run would have generated a key.
+        certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
     """
     params = task.params
     refuse_surrounding_whitespace(
@@ -143,7 +145,7 @@ def run(
     warnings += unconfirmed.warnings
     spec = ArchiveSpec(params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined)
     decisions = decide(rows, certificates, vault_facts, spec, owners)
-    being_destroyed = _find_being_destroyed(task, decisions, vault_facts)
+    being_destroyed = _find_being_destroyed(task, decisions, vault_facts, certified_ids)
     if being_destroyed:
         vault_facts = replace(vault_facts, destroyed=vault_facts.destroyed | being_destroyed)
         decisions = decide(rows, certificates, vault_facts, spec, owners)
@@ -173,14 +175,17 @@ def run(
 
 
 def _find_being_destroyed(
-    task: ControllerTask[protocol.Options], decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault
+    task: ControllerTask[protocol.Options],
+    decisions: Iterable[ArchiveDecision],
+    vault_facts: KeysInVault,
+    certified_ids: Collection[str],
 ) -> frozenset[str]:
     """Return the IDs of the keys that would be archived again although their destruction is approved and has begun.
 
     Only keys that are due to be archived again are looked up, so that other runs need no further requests.
     """
     due_ids = [decision.key_id for decision in list_to_seal(decisions) if vault_facts.list_valid(decision.key_id)]
-    marked = destroyed_archives.find_marked(task.vault, due_ids)
+    marked = destroyed_archives.find_marked(task.vault, [*due_ids, *certified_ids])
     if not marked:
         return frozenset()
     try:

@@ -52,7 +52,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    location_notes,
+    lost_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_warnings, first_certificates, isolation
@@ -262,9 +266,19 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     outcome.add("certified", certified)
     rows: list[certificate_protocol.Row] = certified.result.get("results", [])
     newly_certified = {row["key"] for row in rows if row["changed"]}
-    if not task.check_mode and any(item["key"] in newly_certified for item in host.items["key_archive"]):
-        again = _run_archive(task, host)  # 5
+    if not any(item["key"] in newly_certified for item in host.items["key_archive"]):
+        return
+    marked_ids = _find_marked_for_destruction(task, archived.result, newly_certified) if task.check_mode else ()
+    if marked_ids or not task.check_mode:
+        again = _run_archive(task, host, new_keys, marked_ids)  # 5
         outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
+
+
+def _find_marked_for_destruction(task: _Task, archived: TaskResult, locations: Collection[str]) -> Collection[str]:
+    """Return the IDs of the keys at these locations whose destruction has begun: their new certificate is refused."""
+    rows: list[archive_protocol.Row] = archived.get("results", [])
+    key_ids = [row["key_id"] for row in rows if row["key"] in locations and row["key_id"]]
+    return destroyed_archives.find_marked(task.vault, key_ids)
 
 
 def _list_new_keys(generated: TaskResult) -> set[str]:
@@ -286,9 +300,11 @@ def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Colle
     return keys
 
 
-def _run_archive(task: _Task, host: HostPass, new_keys: Collection[str] = ()) -> IsolatedResult:
+def _run_archive(
+    task: _Task, host: HostPass, new_keys: Collection[str] = (), certified_ids: Collection[str] = ()
+) -> IsolatedResult:
     """Run the module key_archive with the host's latest report on its keys."""
-    entry = partial(key_archive.run, new_keys=new_keys)
+    entry = partial(key_archive.run, new_keys=new_keys, certified_ids=certified_ids)
     return _run_module(task, host, "key_archive", entry, (host.take_inspection("key_archive"),))
 
 
