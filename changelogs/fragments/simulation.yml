@@ -33,3 +33,4 @@ bugfixes:
   - audit - KL010 says that the old key of a delivered key needs its own item.
   - restore_host - requests the keys again if the vault lacks or refuses the host's open request, instead of failing until that expires.
   - provision - ``--check`` predicts the failure for a new certificate of a key whose destruction is unfinished.
+  - compromise - no longer succeeds without banning anything if a host's second compromise is first reported with ``keyops_rebuilt=true``.

@@ -37,12 +37,14 @@ class HostState:
         state: ``compromised``, ``retired`` or ``rebuilt``; empty if there is no report.
         created: The time of the report.
         is_compromised: Stays true if a compromised host is then retired, until it is rebuilt.
+        compromise_reason: The reason in the latest report of a compromise, which may be an earlier report.
     """
 
     state: str = ""
     reason: str = ""
     created: str = ""
     is_compromised: bool = False
+    compromise_reason: str = ""
 
     @property
     def is_out_of_service(self) -> bool:
@@ -70,7 +72,8 @@ def _compute_current_state(contents: Iterable[bytes]) -> HostState:
     for content in contents:
         report = _parse(content)
         is_compromised = report.state == COMPROMISED or (report.state == RETIRED and current.is_compromised)
-        current = replace(report, is_compromised=is_compromised)
+        compromise_reason = report.reason if report.state == COMPROMISED else current.compromise_reason
+        current = replace(report, is_compromised=is_compromised, compromise_reason=compromise_reason)
     return current
 
 

@@ -163,6 +163,17 @@ def _log_compromise(task: ControllerTask[protocol.Options], keys: Collection[tup
         task.log.write("compromise", "alarm", keys, detail)
 
 
+def _require_same_incident(host: str, rebuilt: host_states.HostState, reason: str) -> None:
+    """Raise OptionError if a host is declared rebuilt again for another reason, which suggests a new incident."""
+    if reason in (rebuilt.reason, rebuilt.compromise_reason):
+        return
+    remedy = offer("run this without rebuilt first", "repeat", keyops_rebuilt="false")
+    raise OptionError(
+        f"rebuilt: {host} was already rebuilt on {rebuilt.created[:10]}, and its later keys are not banned. For a new "
+        f"incident, {remedy}. To continue the earlier one, give its reason: {rebuilt.reason!r}"
+    )
+
+
 def _isolate_host(
     task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
 ) -> tuple[set[str], bool]:
@@ -187,7 +198,10 @@ def _isolate_host(
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
             proven = host_keys.list_proven(vault, survey, host)
-            return key_ids | bans.find(vault, proven), False
+            banned = bans.find(vault, proven)
+            if proven.difference(banned):
+                _require_same_incident(host, previous, reason)
+            return key_ids | banned, False
         if previous.reason == reason:
             remedy = offer("Add rebuilt to continue", "repeat", keyops_rebuilt="true")
             raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
