@@ -274,7 +274,9 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
 
 
-def _find_marked_for_destruction(task: _Task, archived: TaskResult, locations: Collection[str]) -> Collection[str]:
+def _find_marked_for_destruction(
+    task: _Task, archived: TaskResult, locations: Collection[str | None]
+) -> Collection[str]:
     """Return the IDs of the keys at these locations whose destruction has begun: their new certificate is refused."""
     rows: list[archive_protocol.Row] = archived.get("results", [])
     key_ids = [row["key_id"] for row in rows if row["key"] in locations and row["key_id"]]
