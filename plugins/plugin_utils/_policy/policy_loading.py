@@ -23,7 +23,11 @@ import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
+    policy_limits,
+    policy_schema,
+    policy_spelling,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
 
 PROFILES = ("default", "nist-sp800-57", "cnsa-2.0", "cabf-smime")
@@ -63,17 +67,19 @@ def load_policy(value: object, option: str = "policy") -> Policy:
         option: The name of the option, for messages.
 
     Raises:
-        PolicyError: The document is invalid. The message lists every error with its path in the document.
+        PolicyError: The document is too large, or invalid. The message lists every error with its path.
     """
     if isinstance(value, str):
         if _is_path(value):
             raise PolicyError(_explain_path_unsupported(value, option))
         value = {"extends": value}
 
-    errors = policy_schema.find_errors(value)
+    policy_limits.check_size(value, option)
+    document, errors = policy_spelling.normalize(value, policy_schema.read_schema())
+    errors += policy_schema.find_errors(document)
     if errors:
         raise PolicyError(_format_errors(option, errors))
-    return _build_policy(cast("Mapping[str, Any]", value))  # the schema accepts only a dictionary
+    return _build_policy(cast("Mapping[str, Any]", document))  # the schema accepts only a dictionary
 
 
 def _is_path(text: str) -> bool:

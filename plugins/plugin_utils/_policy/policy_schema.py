@@ -138,7 +138,9 @@ class _Checker:
         """Yield an error for each repeated list item, if the JSON Schema keyword ``uniqueItems`` is true."""
         if is_required and isinstance(value, list):
             for index, item in enumerate(value):
-                if any(_is_json_equal(item, other) for other in value[:index]):
+                earlier = value[:index]
+                # ``in`` is much faster, but takes true for 1.
+                if item in earlier and any(_is_json_equal(item, other) for other in earlier):
                     yield f"{path}[{index}]", f"{_format_value(item)} occurs twice in the list"
 
     def _check_items(self, item_schema: Schema, value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:

@@ -67,28 +67,27 @@ _TRANSPORT = {
     "cited-no-value": ("a source without a value", {"archive": {"source": "section 4"}}, "archive"),
     "cited-member": ("a member that is not known", {"archive": {"value": "never", "why": ""}}, "archive.why"),
     "severity-unknown": ("severity: bad", {"archive": {"value": "never", "severity": "bad"}}, "archive.severity"),
-    "enforce-text": ("enforce: 'no'", {"archive": {"value": "never", "enforce": "no"}}, "archive.enforce"),
+    "enforce-text": ("no boolean", {"archive": {"value": "never", "enforce": "later"}}, "archive.enforce"),
     "source-of-rule-empty": ("an empty source", {"archive": {"value": "never", "source": ""}}, "archive.source"),
     "algorithm-unknown": ("no algorithm", {"algorithms": ["rsa-3072", "aes-256"]}, "algorithms[1]"),
     "algorithm-cannot-transport": ("EC", {"algorithms": ["ec-p256"]}, "algorithms[0]"),
     "algorithm-twice": ("the same one twice", {"algorithms": ["rsa-3072", "rsa-3072"]}, "algorithms[1]"),
-    "algorithm-line-break": ("a line break behind", {"algorithms": ["rsa-3072\n"]}, "algorithms[0]"),
+    "algorithm-line-break": ("two lines", {"algorithms": ["rsa-3072\nrsa-4096"]}, "algorithms[0]"),
     "algorithm-cited-unknown": ("cited", {"algorithms": {"value": ["rsa"]}}, "algorithms.value[0]"),
-    "algorithms-text": ("a text in the place of a list", {"algorithms": "rsa-3072"}, "algorithms"),
+    "algorithms-number": ("a number in the place of a list", {"algorithms": 3072}, "algorithms"),
     "deprecated-unknown": ("no algorithm", {"deprecated_algorithms": ["3des"]}, "deprecated_algorithms[0]"),
     "protection-empty": ("nowhere", {"protection": []}, "protection"),
     "protection-unknown": ("a smart card", {"protection": ["file", "card"]}, "protection[1]"),
-    "archive-yes": ("YAML's yes", {"archive": True}, "archive"),
     "archive-unknown": ("archive: always", {"archive": "always"}, "archive"),
     "threshold-0": ("no agent", {"minimum_threshold": 0}, "minimum_threshold"),
-    "threshold-text": ("a number in quotes", {"minimum_threshold": "2"}, "minimum_threshold"),
+    "threshold-text": ("a word", {"minimum_threshold": "two"}, "minimum_threshold"),
     "threshold-true": ("true is not 1", {"minimum_threshold": True}, "minimum_threshold"),
     "threshold-fraction": ("2.5", {"minimum_threshold": 2.5}, "minimum_threshold"),
     "agents-list": ("names in the place of a number", {"minimum_agents": ["a"]}, "minimum_agents"),
     "groups-empty-name": ("an empty name", {"allowed_recovery_groups": [""]}, "allowed_recovery_groups[0]"),
     "layer-yes": ("YAML's yes", {"post_quantum_layer": True}, "post_quantum_layer"),
     "mode-number": ("YAML's 0640 without quotes", {"maximum_mode": 416}, "maximum_mode"),
-    "mode-three-digits": ("three digits", {"maximum_mode": "640"}, "maximum_mode"),
+    "mode-two-digits": ("two digits", {"maximum_mode": "64"}, "maximum_mode"),
     "mode-decimal": ("no octal digits", {"maximum_mode": "0690"}, "maximum_mode"),
     "owner-number": ("a user's number", {"owners": [0]}, "owners[0]"),
     "encrypted-yes": ("YAML's yes", {"encrypted_file": True}, "encrypted_file"),
@@ -115,7 +114,7 @@ _WHOLE = {
     "name-only": ("a name alone", {"name": "example.com"}, ""),
     "version-2": ("a version that is not known", {"version": 2, "extends": "default"}, "version"),
     "version-true": ("YAML's yes", {"version": True, "extends": "default"}, "version"),
-    "version-text": ("a version in quotes", {"version": "1", "extends": "default"}, "version"),
+    "version-text": ("a word", {"version": "one", "extends": "default"}, "version"),
     "extends-unknown": ("a profile that is not known", {"extends": "nist"}, "extends"),
     "extends-list": ("two profiles", {"extends": ["default", "cnsa-2.0"]}, "extends"),
     "name-empty": ("an empty name", {"name": "", "extends": "default"}, "name"),
@@ -164,7 +163,7 @@ def policies() -> Iterator[tuple]:
         yield name, description, "PolicyError", _transport(**rules), more
     for name, (description, document, place) in _WHOLE.items():
         yield name, description, "PolicyError", document, {"places": [place]}
-    several = {"name": "", "extends": "nist", **_transport(archive="yes", maximum_mode="640")}
+    several = {"name": "", "extends": "nist", **_transport(archive="always", maximum_mode="rw")}
     places = ["name", "extends", "usages.key_transport.archive", "usages.key_transport.maximum_mode"]
     yield "several", "four mistakes, told at once", "PolicyError", several, {"places": places}
 
