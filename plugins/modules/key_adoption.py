@@ -19,6 +19,8 @@ description:
   - An edited file is never replaced. If the proposal has changed since it was written, the new one goes to
     C(HOST.yml.new), with a warning.
   - If the search was incomplete, the task fails and writes nothing.
+  - The task warns about each search path that the search reports as missing. If no other directory was searched, it
+    fails and writes nothing.
 options:
   found:
     description:

@@ -5,14 +5,15 @@
 """Write the ``keyops_keys`` that a host's search proposes to a file on the controller.
 
 The file's first line contains the checksum of the rest. A file that does not match its checksum was edited, and is
-never replaced: if the proposal has changed since, it is written to HOST.yml.new. An incomplete search writes nothing.
+never replaced: if the proposal has changed since, it is written to HOST.yml.new. An incomplete search writes nothing,
+and neither does one whose paths are all missing.
 """
 
 from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -22,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_adoption as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text, audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
@@ -63,7 +66,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     A file that already has this suggestion is left unchanged.
 
     Raises:
-        OptionError: The directory or the host's name cannot be used.
+        OptionError: The directory or the host's name cannot be used, or no search path exists.
         HostError: The search for keys ended early.
         FormatError: The host's result is malformed.
         FileError: The file cannot be written.
@@ -73,6 +76,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
 
     proposals, search_problems = _parse_search_result(task.params["found"])
+    path_warnings = _check_search_paths(task, search_problems)
     proposals = _block_banned_keys(task, proposals)
     body = adoption_text.format_keys(proposals, search_problems).encode("utf-8")
     checksum = _compute_checksum(body)
@@ -94,7 +98,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "adopted": adopted,
         "not_adopted": not_adopted,
         "not_looked_at": list(search_problems),
-        "warnings": warnings,
+        "warnings": path_warnings + warnings,
     }
     if not result["changed"]:
         return result
@@ -112,6 +116,23 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "after": content.decode("utf-8"),
     }
     return result
+
+
+def _check_search_paths(task: ControllerTask[protocol.Options], search_problems: Sequence[str]) -> list[str]:
+    """Return a warning for each search path that the host reports as missing. The role's default paths are not.
+
+    Raises:
+        OptionError: Paths are missing, and no other directory was searched.
+    """
+    missing = [text for text in search_problems if text.endswith(f": {NOT_A_DIRECTORY}")]
+    if not missing:
+        return []
+
+    remedy = offer("correct keyops_audit_paths for this host", "correct")
+    remedy += ", or use --become if only root can see the path"
+    if task.params["found"]["searched"].get("folders") == 0:
+        raise OptionError(f"no directory was searched, so nothing was written: {'; '.join(missing)}; {remedy}")
+    return [f"{task.host}: {text}, so it was not searched; {remedy}" for text in missing]
 
 
 def _block_banned_keys(

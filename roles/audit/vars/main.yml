@@ -43,4 +43,5 @@ __keyops_audit_parent: >-
   {{ (place.folder.rstrip('/') ~ '/') if place.folder.startswith('/') else '' }}
 __keyops_audit_search: >-
   {{ {'paths': keyops_audit_paths, 'exclude': keyops_audit_exclude,
-      'missing_paths': 'ignore' if keyops_audit_paths == __keyops_audit_usual_paths else 'tell'} | combine(keyops_audit_search) }}
+      'missing_paths': 'ignore' if keyops_audit_search.paths | default(keyops_audit_paths) == __keyops_audit_usual_paths else 'tell'}
+     | combine(keyops_audit_search) }}

@@ -16,6 +16,7 @@ from cryptography import x509
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
 
 TEMPLATE = "{{ 6 * 7 }}"
+DEFAULT_PATHS = ["/etc", "/home", "/opt", "/root", "/srv", "/var/lib"]
 
 
 def write_inventory(directory: Path, **hosts: dict) -> Path:
@@ -31,13 +32,20 @@ def write_inventory(directory: Path, **hosts: dict) -> Path:
     return directory / "inventory.json"
 
 
-def test_check_mode_shows_the_file_and_an_incomplete_search_fails(tmp_path: Path) -> None:
+def test_check_mode_shows_the_file_and_an_incomplete_or_empty_search_fails(tmp_path: Path) -> None:
     existing_keys.issue(tmp_path / "etc" / "www", *existing_keys.TLS)
     existing_keys.issue(tmp_path / "etc" / TEMPLATE)
-    inventory = write_inventory(tmp_path, web1={}, web2={"keyops_audit_search": {"max_files": 1}})
+    typo = f"{tmp_path}/typo"
+    inventory = write_inventory(
+        tmp_path,
+        web1={"keyops_audit_paths": [f"{tmp_path}/etc", typo]},
+        web2={"keyops_audit_search": {"max_files": 1}},
+        web3={"keyops_audit_paths": DEFAULT_PATHS, "keyops_audit_search": {"paths": [typo]}},
+    )
     code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt", "--check", "--diff")
     assert code == 2 and "fatal: [web2]" in text and "fatal: [web1]" not in text, text
     assert f'+ - key: "{tmp_path}/etc/www.key"' in text and f"Commented out: {tmp_path}/etc/{TEMPLATE}.key" in text
+    assert "[WARNING]: web1:" in text and "fatal: [web3]" in text and "no directory was searched" in text, text
     assert not (tmp_path / "keyops-adopt").exists()
 
 

@@ -283,6 +283,33 @@ def test_bad_input_and_an_incomplete_search_write_nothing(etc):
     assert not (etc.parent / "adopt").exists()
 
 
+def test_a_missing_search_path_is_a_warning_in_every_run(etc):
+    issue(etc / "www", *TLS)
+    found = discovering.look(etc, etc / "typo", propose=True, missing_paths="tell")
+    for changed in (True, False):
+        result = write(etc, found)
+        (warning,) = result["warnings"]
+        assert warning.startswith(f"web1: {etc}/typo: is not a directory") and "keyops_audit_paths" in warning
+        assert result["changed"] is changed and result["adopted"] == [f"{etc}/www.key"]
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_a_search_without_any_existing_path_keeps_the_earlier_proposal(etc, check_mode):
+    issue(etc / "www", *TLS)
+    file = Path(adopt(etc)["file"])
+    before = file.read_bytes()
+    found = discovering.look(etc / "typo", etc / "www.key", propose=True, missing_paths="tell")
+    with pytest.raises(OptionError, match=r"no directory was searched.*/typo: .*/www\.key: .*keyops_audit_paths"):
+        write(etc, found, check_mode)
+    assert file.read_bytes() == before
+
+
+def test_an_empty_directory_and_missing_default_paths_are_no_mistake(etc):
+    result = write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="ignore"))
+    assert result["warnings"] == [] and result["adopted"] == []
+    assert len(write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="tell"))["warnings"]) == 1
+
+
 def test_check_mode_repetition_and_edits(etc):
     issue(etc / "a", *TLS)
     predicted = adopt(etc, check_mode=True)
