@@ -59,8 +59,9 @@ def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter,
     Args:
         signed: Receives, by path, the signed messages, such as approvals, that the agent later stores in that vault.
     """
+    parts = _read_parts(files)
     try:
-        message = _read_message(files)
+        message = armour.join_parts(parts)
         letter = Letter.parse(message.header)
         if letter.contents != hash_contents(message.objects):
             raise FormatError("it is damaged: its contents were changed. Tell the officer")
@@ -69,12 +70,15 @@ def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter,
     return letter, CarriedVault(message.objects, signed.update)
 
 
-def _read_message(files: Sequence[str]) -> armour.Message:
-    """Reassemble a letter (a task sent to a recovery agent) from the ASCII-armoured parts in these files."""
+def _read_parts(files: Sequence[str]) -> list[armour.Part]:
+    """Return the parts of a letter in these files. An error names only the file that causes it."""
     parts = []
     for path in files:
-        parts.extend(armour.read_parts(armour.LETTER, path))
-    return armour.join_parts(parts)
+        try:
+            parts.extend(armour.read_parts(armour.LETTER, path))
+        except FormatError as error:
+            raise type(error)(f"{path}: {error}") from error
+    return parts
 
 
 def connect_to_vault(path: Path) -> Vault:

@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import answering, dialogue, directory, listings, passphrases
+from keyops_agent import answering, dialogue, directory, listings, passphrases, waiting_letters
 from keyops_agent.dialogue import print_lines
 from keyops_agent.directory import KEY_KINDS, AgentDirectory
 from keyops_agent.questions import read_question
@@ -71,6 +71,7 @@ class _Commands(click.Group):
     def invoke(self, ctx: click.Context) -> object:
         """Run the chosen command with core dumps disabled, and report expected errors without a traceback."""
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        dialogue.escape_unprintable_output()
         try:
             return super().invoke(ctx)
         except (KeyopsError, OSError) as error:
@@ -296,8 +297,7 @@ def _print_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> None:
         print_lines("No letter is waiting for you.")
         return
 
-    for sent in waiting:
-        print_lines(f"{sent.letter_id[:12]}  {mailbox.format_status_line(sent.describe())}")
+    print_lines(*waiting_letters.format_letters(vault, waiting))
     print_lines("Answer one with: keyops-agent answer ID")
 
 

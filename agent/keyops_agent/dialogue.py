@@ -10,6 +10,7 @@ Texts from letters are escaped. Secrets are always typed, and never taken from a
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import shlex
 import sys
@@ -38,6 +39,9 @@ from keyops_agent.directory import AgentDirectory, needs_pin
 _MAX_ATTEMPTS = 3
 _MIN_PASSPHRASE_LENGTH = 8
 _MAX_LINE_LENGTH = 1000
+#: The maximum size in bytes of a line from a pipe or file. A terminal has a lower limit of its own.
+_MAX_INPUT_SIZE = 65536
+_NO_INPUT_MESSAGE = "no input; run this in a terminal"
 _DECRYPTION_FAILED_MESSAGE = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
 
 
@@ -45,6 +49,12 @@ class UnlockedKeyOptions(AgentKeyOptions):
     """The options for the agent's keys, and the key ring that keeps the keys loaded between calls."""
 
     key_ring: KeyRing
+
+
+def escape_unprintable_output() -> None:
+    """Print the characters that the terminal's encoding lacks as escapes, instead of failing on a name."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
 
 
 def print_lines(*lines: str) -> None:
@@ -75,15 +85,35 @@ def _quote(argument: str) -> str:
 
 
 def ask(question: str, is_secret: bool = False) -> str:
+    """Prompt for one line of text. Bytes that are not text are asked for again, and never reach a key or a card."""
+    for _try in range(_MAX_ATTEMPTS):
+        try:
+            typed = _read_line(question, is_secret)
+            typed.encode()  # in some locales, invalid bytes arrive as surrogates
+        except UnicodeError:  # its message would quote a byte of the secret
+            print_lines(f"Try again: that was not valid {sys.stdin.encoding} text.")
+        else:
+            return typed
+    raise OptionError(
+        f"the input is not valid {sys.stdin.encoding} text; set the terminal to that encoding, or LANG to the "
+        "terminal's, and type it without corrections"
+    )
+
+
+def _read_line(question: str, is_secret: bool) -> str:
     """Prompt for one line on the terminal, or read it from standard input if that is not a terminal."""
+    if sys.stdin is None:  # it is closed
+        raise click.ClickException(_NO_INPUT_MESSAGE)
     if sys.stdin.isatty():
         return click.prompt(escape_controls(question), hide_input=is_secret, default="", show_default=False)
 
     print_lines(f"{question}:")
-    line = sys.stdin.readline()
+    line = sys.stdin.buffer.readline(_MAX_INPUT_SIZE + 1)  # as bytes, so that an invalid line spoils no other
     if not line:
-        raise click.ClickException("no input; run this in a terminal")
-    return line.rstrip("\r\n")
+        raise click.ClickException(_NO_INPUT_MESSAGE)
+    if len(line) > _MAX_INPUT_SIZE:
+        raise OptionError(f"a line of input has more than {_MAX_INPUT_SIZE} bytes; run this in a terminal")
+    return line.decode(sys.stdin.encoding).rstrip("\r\n")
 
 
 def require_code(caller: str, digest: str) -> None:
@@ -115,6 +145,9 @@ def ask_new_passphrase() -> str:
         typed = ask("New passphrase", is_secret=True)
         if len(typed) < _MIN_PASSPHRASE_LENGTH or typed != typed.strip():
             print_lines(f"It needs at least {_MIN_PASSPHRASE_LENGTH} characters, and no space at either end.")
+            continue
+        if "\0" in typed:  # the key derivation ignores it at the end, and openssl cannot read it
+            print_lines("It must not contain a NUL character.")
             continue
 
         repeated = ask("New passphrase again", is_secret=True)

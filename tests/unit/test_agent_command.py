@@ -8,14 +8,22 @@ from __future__ import annotations
 
 import datetime
 import itertools
+import os
+import pty
+import runpy
 import shutil
+import subprocess
+import sys
 from functools import partial
 
 import killing
 import pytest
 import story
+import tomllib
 import yaml
 from click.testing import CliRunner
+from local_play import CHECKOUT
+from packaging.requirements import Requirement
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -82,6 +90,58 @@ def test_a_new_passphrase(own):
     assert run(own, "passphrase", typed=["wrong", OLD, NEW, NEW]).exit_code == 0
     assert {name: key_file.read_pkcs8_fields(content, NEW) for name, content in read_files(own).items()} == parts
     story.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
+
+
+def run_with_bytes(path, command, typed, charset="utf-8"):
+    runner = CliRunner(charset=charset)
+    return runner.invoke(cli.main, [command, "--dir", str(path)], input=typed, catch_exceptions=False)
+
+
+def test_any_byte_from_a_pipe_is_survived(own):
+    for byte in range(256):
+        assert run_with_bytes(own, "passphrase", b"a%cb\n" % byte).exit_code == 1
+    assert run_with_bytes(own, "check", b"\xfc\n" + OLD.encode()).exit_code == 0
+    assert "not valid utf-8 text; set the terminal" in run_with_bytes(own, "check", b"\xfc\n" * 3).output
+    assert "more than 65536 bytes" in run_with_bytes(own, "check", bytes(70_000)).output
+    assert "NUL" in run(own, "passphrase", typed=[OLD, "\0" * 8]).output
+
+
+def test_a_name_that_the_terminal_cannot_show_is_escaped(own):
+    assert "M\\xfcller" in run_with_bytes(own, "check", OLD.encode(), charset="koi8-r").output
+
+
+@pytest.mark.parametrize("is_secret", [False, True])
+def test_an_invalid_byte_on_a_terminal_is_asked_for_again(is_secret):
+    program = f"from keyops_agent import dialogue; assert dialogue.ask('Word', {is_secret}) == 'good'"
+    environment = {"PYTHONPATH": f"{CHECKOUT}/.build/collections:{CHECKOUT}/agent", "PYTHONUTF8": "1"}
+    command = [shutil.which("setsid"), "--ctty", sys.executable, "-B", "-c", program]
+    terminal, inner = pty.openpty()
+    with subprocess.Popen(command, stdin=inner, stdout=inner, stderr=inner, env=environment) as process:
+        os.close(inner)
+        for typed in (b"gr\xc3n\n", b"good\n"):  # a backspace may erase only half of a character
+            output = b""
+            while not output.endswith(b"Word: "):
+                output += os.read(terminal, 1000)
+            os.write(terminal, typed)
+    os.close(terminal)
+    assert b"Try again" in output and process.returncode == 0
+
+
+def test_windows_is_told_to_use_wsl(monkeypatch):
+    with monkeypatch.context() as patch, pytest.raises(SystemExit, match="needs the Windows Subsystem for Linux"):
+        patch.setattr(sys, "platform", "win32")
+        runpy.run_path(f"{CHECKOUT}/agent/keyops_agent/__init__.py")
+
+
+@pytest.mark.parametrize("system", ["darwin x86_64", "darwin arm64", "linux x86_64"])
+def test_only_intel_macs_keep_the_last_cryptography_with_wheels_for_them(system):
+    project = tomllib.loads((CHECKOUT / "pyproject.toml").read_text())["project"]
+    environment = dict(zip(("sys_platform", "platform_machine"), system.split()))
+    versions = ["48.0.1", "49.0.0"]
+    for requirement in map(Requirement, project["dependencies"]):
+        if requirement.name == "cryptography" and (not requirement.marker or requirement.marker.evaluate(environment)):
+            versions = list(requirement.specifier.filter(versions))
+    assert versions[-1] == ("48.0.1" if system == "darwin x86_64" else "49.0.0")
 
 
 def test_a_killed_change_leaves_one_passphrase(enrolled, tmp_path):

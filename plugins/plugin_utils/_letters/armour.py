@@ -6,28 +6,32 @@
 
 A reader drops every character outside the base64 alphabet before it searches for the markers. Line breaks, quoting,
 code fences and UTF-16 therefore do not matter, and a checksum detects every other change.
+
+A mail often has a block several times: as text, as HTML, quoted or attached. One intact copy is enough. A damaged block
+without an intact copy is an error, because it may be a newer reply than the intact one beside it.
 """
 
 from __future__ import annotations
 
 import base64
-import email
 import gzip
 import hashlib
 import io
-import re
 import string
 import struct
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import saved_mail
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
 
 LETTER = "LETTER"
 REPLY = "REPLY"
+_OTHER_KIND = {LETTER: REPLY, REPLY: LETTER}
 #: The maximum of compressed bytes in one file, which is about 20,000 keys with the post-quantum layer. A larger message
 #: has several parts.
 PART_LIMIT = 48 * 1024 * 1024
@@ -37,7 +41,10 @@ FILE_LIMIT = 4 * PART_LIMIT
 _MESSAGE_LIMIT = 2 * 1024**3
 _BASE64_ALPHABET = f"{string.ascii_letters}{string.digits}+/".encode()
 _NOT_BASE64 = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
-_HTML_MARKUP = re.compile(rb"&(?:gt|nbsp);|</?(?:br|div|p|pre)\b[^<>]{0,200}>")
+#: The maximum number of blocks in a file, including copies.
+_BLOCK_LIMIT = 1000
+#: How many characters at each end of a damaged block are searched for traces of an intact one.
+_END_SIZE = 200
 #: The start of each block: the SHA-256 digest of the whole compressed message, the part's number, the number of parts.
 _BLOCK_HEADER = struct.Struct(">32sHH")
 #: The length in bytes of the checksum at the end of each block.
@@ -122,68 +129,100 @@ def read_parts(kind: str, path: str) -> list[Part]:
 
     Raises:
         FileError: The file cannot be read, or is too large.
-        FormatError: The file has no block of this kind, or a block is damaged.
+        FormatError: The file has no block of this kind, a block has no intact copy, or a limit is exceeded.
     """
     content = safe_files.read_file(path, FILE_LIMIT, follow_links=True)
-    try:
-        return _find_parts(kind, content)
-    except FormatError:
-        is_mail = re.search(rb"(?im)^content-transfer-encoding:", content)
-        if not is_mail:
-            raise
-    return _find_parts(kind, _decode_mail_bodies(content))
+    if not saved_mail.is_mail(content):
+        return _search(kind, [content]).get_parts()
+
+    in_bodies = _search(kind, saved_mail.walk_bodies(content))
+    # A block may also be outside all bodies, as in a text that only quotes a mail's header. Damage that is seen only in
+    # the raw file does not count: a transfer encoding looks like damage.
+    in_file = _search(kind, [content])
+    if not in_bodies.count and in_file.count:
+        return in_file.get_parts()
+    in_bodies.intact.update(in_file.intact)
+    return in_bodies.get_parts()
 
 
-def _decode_mail_bodies(mail: bytes) -> bytes:
-    """Return the bodies of all MIME parts of a mail, joined and with their transfer encoding removed."""
-    bodies = []
-    for mime_part in email.message_from_bytes(mail).walk():
-        body = mime_part.get_payload(decode=True)
-        if isinstance(body, bytes):
-            bodies.append(body)
-    return b"\n".join(bodies)
+@dataclass
+class _Blocks:
+    """The blocks of one kind that were found in a file.
+
+    Attributes:
+        intact: Each intact block, by its traces: three pieces of its text, from the message's digest and the checksum.
+        damaged: The beginning and the end of each damaged block's text.
+        count: The number of all blocks, including copies.
+    """
+
+    kind: str
+    intact: dict[tuple[bytes, ...], Part] = field(default_factory=dict)
+    damaged: list[bytes] = field(default_factory=list, repr=False)
+    count: int = 0
+    has_other_kind: bool = False
+
+    def add(self, text: bytes) -> None:
+        """Decode and record the base64 text of one block. Raise FormatError if there are too many."""
+        self.count += 1
+        if self.count > _BLOCK_LIMIT:
+            raise FormatError(f"it has more than {_BLOCK_LIMIT} blocks. Save each one in a file of its own")
+
+        part = _decode_block(text)
+        if part is None:
+            self.damaged.append(text[:_END_SIZE] + text[-_END_SIZE:])
+        else:
+            self.intact[text[:8], text[32:40], text[-10:]] = part
+
+    def get_parts(self) -> list[Part]:
+        """Return the intact blocks. Raise FormatError if there is none, or a damaged block is a copy of none."""
+        if not self.count:
+            raise FormatError(self._explain_wrong_kind())
+
+        traces = list(chain.from_iterable(self.intact))
+        for text in self.damaged:
+            if not any(trace in text for trace in traces):
+                raise FormatError("it is damaged: text is missing or was changed. Have it sent again, as an attachment")
+        return list(self.intact.values())
+
+    def _explain_wrong_kind(self) -> str:
+        """Return the error message for a file without a block of the expected kind."""
+        if self.has_other_kind:
+            return f"it is a {_OTHER_KIND[self.kind].lower()}, not a {self.kind.lower()}"
+
+        hint = "; files ending in .request and .approval are for the playbooks approve and recover"
+        return f"it is not a {self.kind.lower()}{hint}"
 
 
-def _find_parts(kind: str, content: bytes) -> list[Part]:
-    """Decode all ``BEGIN KEYOPS <kind>`` blocks in a text. Raise FormatError if there is none, or one is damaged."""
+def _search(kind: str, texts: Iterable[bytes]) -> _Blocks:
+    """Find and decode all ``BEGIN KEYOPS <kind>`` blocks in these texts."""
     begin_marker = f"BEGINKEYOPS{kind}".encode()
     end_marker = f"ENDKEYOPS{kind}".encode()
-    preamble, *blocks = _keep_base64_characters(content).split(begin_marker)
-    if not blocks:
-        if end_marker not in preamble:
-            raise FormatError(_explain_wrong_kind(kind, preamble))
-        blocks = [b""]  # the beginning is cut off, which is reported as damage
+    other_marker = f"BEGINKEYOPS{_OTHER_KIND[kind]}".encode()
 
-    parts = []
-    for block in blocks:
-        encoded, _marker, _rest = block.partition(end_marker)
-        parts.append(_decode_block(encoded))
-    return parts
-
-
-def _keep_base64_characters(content: bytes) -> bytes:
-    """Remove the HTML that mail programs add, and then every character outside the base64 alphabet."""
-    return _HTML_MARKUP.sub(b"", content).translate(None, _NOT_BASE64)
+    found = _Blocks(kind)
+    for text in texts:
+        characters = saved_mail.remove_markup(text).translate(None, _NOT_BASE64)
+        found.has_other_kind |= other_marker in characters
+        preamble, *blocks = characters.split(begin_marker, _BLOCK_LIMIT + 1)
+        if not blocks and end_marker in preamble:
+            blocks = [b"-" + preamble]  # the beginning is cut off, which counts as damage
+        for block in blocks:
+            encoded, _marker, _rest = block.partition(end_marker)
+            found.add(encoded)
+    return found
 
 
-def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
-    """Return the error message for a text that lacks the BEGIN marker of the expected kind, ``LETTER`` or ``REPLY``."""
-    other_kind = REPLY if expected_kind == LETTER else LETTER
-    if f"BEGINKEYOPS{other_kind}".encode() in text:
-        return f"it is a {other_kind.lower()}, not a {expected_kind.lower()}"
+def _decode_block(text: bytes) -> Part | None:
+    """Decode the unpadded base64 text of one block. Return None unless its checksum matches."""
+    try:
+        block = memoryview(base64.b64decode(text + b"=" * (-len(text) % 4), validate=True))
+    except ValueError:
+        return None
 
-    hint = "; files ending in .request and .approval are for the playbooks approve and recover"
-    return f"it is not a {expected_kind.lower()}{hint}"
-
-
-def _decode_block(text: bytes) -> Part:
-    """Decode the unpadded base64 text of one block. Raise FormatError unless its checksum matches."""
-    has_valid_length = len(text) % 4 != 1
-    block = memoryview(base64.b64decode(text + b"==") if has_valid_length else b"")
     body = block[:-_CHECKSUM_SIZE]
     checksum = block[-_CHECKSUM_SIZE:]
     if len(body) < _BLOCK_HEADER.size or hashlib.sha256(body).digest()[:_CHECKSUM_SIZE] != checksum:
-        raise FormatError("it is damaged: text is missing or was changed. Have it sent again, as an attachment")
+        return None
 
     message_id, number, total = _BLOCK_HEADER.unpack_from(body)
     return Part(message_id, number, total, bytes(body[_BLOCK_HEADER.size :]))

@@ -66,7 +66,7 @@ def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[R
     for message_id, files in files_by_message.items():
         try:
             yield _verify_reply(vault, tuple(files), _read_message(files, message_id))
-        except (FormatError, RecoveryError) as error:
+        except (FormatError, FileError, RecoveryError) as error:
             for path in files:
                 rejected[path] = str(error)
 

@@ -214,7 +214,7 @@ class _Round:
         for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
             outcome = self._store_reply(reply)
             file_names = ", ".join(os.path.basename(path) for path in reply.files)
-            self._change_messages.append(f"{file_names}: {outcome}.")
+            self._change_messages.append(f"{escape_controls(file_names)}: {outcome}.")
             used_files.update(reply.files)
             if reply.answer.outcome == DECLINED:
                 declining_replies.append(reply)
@@ -229,7 +229,7 @@ class _Round:
 
         for path, reason in rejected.items():
             remedy = offer("Remove it from the inbox.", "remove_file", path=path)
-            self._problems.append(f"{path}: {reason}. {remedy}")
+            self._problems.append(escape_controls(f"{path}: {reason}. {remedy}"))
         if not self._task.check_mode:
             for path in used_files - rejected.keys():
                 safe_files.remove(path)  # the shares in a reply must not outlive those in the vault

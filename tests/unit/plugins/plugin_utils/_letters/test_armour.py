@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import html
+import os
 import random
 import textwrap
 from email.message import EmailMessage
@@ -16,7 +17,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, saved_mail
 
 MESSAGE = armour.Message(b"header", {"records/a/1": random.Random(1).randbytes(600), "shares/a/b": b""})
 
@@ -27,6 +28,36 @@ def as_mail(text, encoding=None):
     if not encoding:
         mail.add_attachment(text.encode(), maintype="application", subtype="octet-stream", filename="a.txt")
     return mail.as_bytes()
+
+
+def as_html(text, form='<p class="MsoNormal"><span style="font-size:11pt">{}<o:p></o:p></span></p>'):
+    lines = [html.escape(line).replace("+", "&#43;").replace("/", "&#x2F;") for line in text.splitlines()]
+    return "\n".join(form.format(line) for line in lines)
+
+
+def as_alternatives(text, markup):
+    mail = EmailMessage()
+    mail.set_content(text)
+    mail.add_alternative(markup, subtype="html", cte="quoted-printable")
+    return mail.as_bytes()
+
+
+def with_attachment(text, attached):
+    mail = EmailMessage()
+    mail.set_content(text)
+    mail.add_attachment(attached, maintype="application", subtype="octet-stream", filename="a")
+    return mail.as_bytes()
+
+
+def nest(text, depth):
+    levels = [f"Content-Type: multipart/mixed; boundary=b{level}\n\n--b{level}\n" for level in range(depth)]
+    return "".join(levels).encode() + as_mail(text, "base64")
+
+
+def drop_line(text, index):
+    lines = text.splitlines(keepends=True)
+    del lines[index]
+    return "".join(lines)
 
 
 FORMS = {
@@ -42,6 +73,18 @@ FORMS = {
     "quoted-printable": lambda text: as_mail(text.replace("\n", " \n"), "quoted-printable"),
     "base64": lambda text: as_mail(text, "base64"),
     "attached": as_mail,
+    "text and html": lambda text: as_alternatives(text, as_html(text)),
+    "only html": lambda text: as_alternatives("See the HTML part.", as_html(text)),
+    "html in utf-16": lambda text: as_html(text).encode("utf-16"),
+    "damaged html": lambda text: as_alternatives(text, as_html(text, "{} [line]<br>")),
+    "damaged text": lambda text: as_alternatives(drop_line(text, 3), as_html(text)),
+    "text without its beginning": lambda text: with_attachment(drop_line(text, 2), text.encode()),
+    "cut quotation": lambda text: (text + textwrap.indent(text[:200], "> ")).encode(),
+    "stray brackets": lambda text: f"<anna wrote\n{text}> thanks".encode(),
+    "forwarded": lambda text: b"Content-Type: message/rfc822\n\n" + as_mail(text),
+    "forwarded as a file": lambda text: with_attachment("See below.", as_mail(text)),
+    "after a quoted header": lambda text: f"Content-Transfer-Encoding: base64\n\n{text}".encode(),
+    "nested": lambda text: nest(text, saved_mail.MAX_DEPTH),
 }
 
 
@@ -69,6 +112,31 @@ def test_a_missing_or_changed_line_is_damage(path):
                 read(path)
 
 
+def test_an_intact_message_hides_no_other(path, tmp_path):
+    newer = Path(armour.write(armour.LETTER, armour.Message(b"newer", MESSAGE.objects), str(tmp_path / "b"), "")[0])
+    text = path.read_text()
+    path.write_bytes(with_attachment(text, newer.read_bytes()))
+    assert len(armour.read_parts(armour.LETTER, str(path))) == 2
+    path.write_bytes(with_attachment(text, drop_line(newer.read_text(), 5).encode()))
+    with pytest.raises(FormatError, match="damaged"):
+        read(path)
+
+
+EXCESSES = {
+    "24 levels": lambda text: nest(text, saved_mail.MAX_DEPTH + 1),
+    "24 levels of": lambda text: b"Content-Type: message/rfc822\n\n" * 5000 + as_mail(text),
+    "10000 parts": lambda text: nest(text, 1) + b"--b0\n\n" * saved_mail.MAX_PARTS,
+    "1000 blocks": lambda text: text.encode() * 1001,
+}
+
+
+@pytest.mark.parametrize("limit", EXCESSES)
+def test_a_limit_is_named(path, limit):
+    path.write_bytes(EXCESSES[limit](path.read_text()))
+    with pytest.raises(FormatError, match=f"more than {limit}"):
+        read(path)
+
+
 def test_a_compression_bomb_is_refused(tmp_path):
     bomb = armour.Message(b"", {f"a/{number}": bytes(500_000) for number in range(40)})
     with pytest.raises(FormatError, match="too large"):
@@ -84,12 +152,15 @@ def test_each_wrong_file_is_named_and_stops_no_other(firm, post):
     (post.inbox / "cut").write_text(reply.read_text()[:900])
     (post.inbox / "letter").write_text(Path(letter[0]).read_text())
     (post.inbox / "Re: your letter.eml").write_bytes(as_mail(reply.read_text() + Path(letter[0]).read_text()))
+    (post.inbox / os.fsdecode(b"odd\n\xfc.eml")).write_bytes(nest("", 1200))
+    assert post.answer([*letter, post.inbox / "cut"]).output.startswith(f"Error: {post.inbox / 'cut'}: ")
     result = post.run()
+    assert "odd\\u000a\\udcfc.eml: it is a mail with more than 24 levels" in result["problems"][2]
     assert "damaged" in result["problems"][0] and "a letter, not a reply" in result["problems"][1]
     assert [row["step"] for row in result["results"]] == ["take_over"]
     post.deliver([reply])
     assert "duplicate" in post.run()["lines"][0]
-    assert sorted(path.name for path in post.inbox.iterdir()) == ["cut", "letter"]
+    assert sorted(path.name for path in post.inbox.iterdir()) == ["cut", "letter", os.fsdecode(b"odd\n\xfc.eml")]
 
 
 def test_a_code_shows_every_wrong_digit_and_swap():

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import contextlib
+import datetime
 import json
 import os
 import pty
@@ -23,6 +24,7 @@ from click.testing import CliRunner
 from local_play import CHECKOUT
 from post import Post
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from keyops_agent import cli, listings
 
 COUNT = 6
@@ -125,6 +127,22 @@ def test_the_printed_command_names_the_letter_on_a_server(firm: company.Company,
     letter_id = begin_answer(firm, "--vault", str(login))[:12]
     lines = run_in_shell(read_hint(begin_answer(firm, letter_id, "--vault", str(login))))
     assert all(f"  owner{number}" in lines for number in range(COUNT))
+
+
+def test_waiting_letters_can_be_told_apart(firm: company.Company, post: Post, monkeypatch: pytest.MonkeyPatch) -> None:
+    for key_id in archive_keys(firm, 2):
+        request_release(firm, [key_id])
+    post.run()
+    login = post.desk / "login.yml"
+    login.write_text(f"keyops_vault: {{path: {firm.path}}}")
+    entries = re.split(r"(?m)^[0-9a-f]{12}  ", begin_answer(firm, "--vault", str(login)))[1:]
+    assert all("asks to release all holds" in entry and "Reason: a test" in entry for entry in entries)
+    assert sorted(re.findall(r"owner\d", entry) for entry in entries) == [["owner0"], ["owner1"]]
+    assert "quorum" not in "".join(entries)
+
+    later = times.now() + datetime.timedelta(days=400)
+    monkeypatch.setattr(times, "now", lambda: later)
+    assert begin_answer(firm, "--vault", str(login)).count("It cannot be answered: ") == 2
 
 
 def test_a_long_line_counts_as_cut() -> None:

@@ -1,0 +1,47 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List the letters that wait on a vault server, so that an agent can tell them apart."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from keyops_agent import listings
+from keyops_agent.questions import read_question
+
+#: The first lines of a question say who asks for what, and why.
+_OPENING_LINES = 2
+
+
+def format_letters(vault: Vault, waiting: Sequence[mailbox.SentLetter]) -> Iterator[str]:
+    """Yield a line with each letter's ID and state, followed by indented lines from its question."""
+    summaries = [_summarize(vault, sent) for sent in waiting]
+    for sent, summary in zip(waiting, summaries):
+        yield f"{sent.letter_id[:12]}  {mailbox.format_status_line(sent.describe())}"
+        for line in _select_lines(summary, summaries):
+            yield f"    {line}"
+
+
+def _summarize(vault: Vault, sent: mailbox.SentLetter) -> list[str]:
+    """Return what ``answer`` would show of a letter, or why it cannot be answered. That hides no other letter."""
+    try:
+        question = read_question(vault, sent.letter)
+    except KeyopsError as error:
+        return [f"It cannot be answered: {error}"]
+    return listings.summarize(question.lines).lines
+
+
+def _select_lines(summary: list[str], summaries: Sequence[list[str]]) -> list[str]:
+    """Return the opening of a summary, and the lines in which it differs from others with the same opening."""
+    opening = summary[:_OPENING_LINES]
+    similar = [other for other in summaries if other[:_OPENING_LINES] == opening]
+    differences = []
+    for line in summary[_OPENING_LINES:]:
+        if any(line not in other for other in similar):
+            differences.append(line)
+    return opening + differences
