@@ -1,6 +1,6 @@
 ---
 minor_changes:
-  - lost_key_info - return ``lost``, ``open_request_id``, ``request_problem`` and ``restore_problem``.
+  - lost_key_info - return ``lost``, ``open_request_ids``, ``request_problem`` and ``restore_problem``.
 bugfixes:
   - recover, restore_host - a lost successor or predecessor of a rotation gets the passphrase, PIN, mode, owner and group of its key's item. It was
     written unencrypted, and ``rotate`` then refused the successor. Check such files if you have recovered any.

@@ -54,6 +54,10 @@ options:
           - If there is evidence that the key signs, it is refused anyway.
         type: bool
         default: false
+      key_owner:
+        description: The owner of this key and its predecessors, instead of O(key_owner).
+        type: str
+        version_added: 1.1.0
       place:
         description: >-
           The path to store in the archive record, if the key is about to be moved there, as during a rotation. The

@@ -54,7 +54,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import find_recovery_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_request_item
 
 
 def keys_to_request(
@@ -70,7 +70,7 @@ def keys_to_request(
     declared = {item["key"]: item for item in keys}
     items = []
     for row in rows:
-        items.append({"key_id": row["key_id"], "key": row["key"], **find_recovery_options(row["key"], declared)})
+        items.append(build_request_item(row, declared))
     for key_id in key_ids:
         items.append({"key_id": key_id})
     return items

@@ -232,7 +232,14 @@ def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     """Yield a run summary entry for each key whose recovery the host requested, and one if that task failed."""
     yield from _read_failure(variables, "keyops_request")
-    yield from (_Outcome(row, "requested") for row in _list_rows(variables, "keyops_request"))
+    for request in variables.get("__keyops_requests_by_owner") or [variables.get("keyops_request", {})]:
+        yield from (_Outcome(row, "requested") for row in request.get("results") or ())
+
+
+def _read_recover(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield a run summary entry for each key that the host has recovered, and one for each recovery that failed."""
+    for recovery in variables.get("__keyops_recoveries_by_owner") or [variables.get("__keyops_recovery", {})]:
+        yield from _read_result({"recovery": recovery}, "recovery", "recovered")
 
 
 def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
@@ -257,7 +264,7 @@ _STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[_Outcome]]] = {
     "deliver": _read_deliver,
     "request": _read_request,
     "approve": _read_approve,
-    "recover": lambda variables, _check_mode: _read_result(variables, "__keyops_recovery", "recovered"),
+    "recover": _read_recover,
     "decrypt": _read_decrypt,
 }
 

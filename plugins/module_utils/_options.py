@@ -294,6 +294,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
             "accept_declared_usage": {"type": "bool", "default": False},
             "place": {"type": "path"},
             "rotation_dir": {"type": "path"},
+            "key_owner": {"type": "str", "no_log": False},
         },
     },
     **_ARCHIVE_SETTINGS,
@@ -368,7 +369,11 @@ LOST_KEY_INFO_KEYS: ArgumentSpec = {
         "elements": "dict",
         "default": [],
         "no_log": False,
-        "options": {**EXISTING_KEY, "pin": {"type": "str", "no_log": True}},
+        "options": {
+            **EXISTING_KEY,
+            "pin": {"type": "str", "no_log": True},
+            "key_owner": {"type": "str", "no_log": False},
+        },
     },
 }
 

@@ -56,6 +56,10 @@ options:
       pin:
         description: User PIN of the token. It is tried once.
         type: str
+      key_owner:
+        description: The owner of this key, instead of O(key_owner).
+        type: str
+        version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -164,17 +168,20 @@ open_requests:
   type: list
   elements: dict
 lost:
-  description: The items of RV(results) that are lost and named, and can therefore be requested.
+  description: >-
+    The items of RV(results) that are lost and named, and can therefore be requested. Each also has C(request_owner),
+    the owner to name in its request, and C(request_id), the open request that covers it or V(null).
   returned: success
   type: list
   elements: dict
   version_added: 1.1.0
-open_request_id:
+open_request_ids:
   description: >-
-    The last of RV(open_requests) that covers all of RV(lost) and only keys of RV(results), or V(null). A request that
-    the vault lacks or refuses does not count.
+    For each owner in RV(lost), the last of RV(open_requests) that covers all their lost keys and only keys of
+    RV(results). A request that the vault lacks or refuses does not count.
   returned: success
-  type: str
+  type: list
+  elements: str
   version_added: 1.1.0
 request_problem:
   description: A message if no key is lost, or if one of O(places) has no lost key. Otherwise V(null).

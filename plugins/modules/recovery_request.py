@@ -46,6 +46,12 @@ options:
     description: The person or service that the keys belong to, as archived.
     type: str
     required: true
+  email:
+    description: >-
+      Without O(keys), request only those of the owner's keys that have a certificate for this email address. Use it for
+      keys of several people that were archived for one owner, such as an enrolment station.
+    type: str
+    version_added: 1.1.0
   reason:
     description: >-
       Why the keys are needed. It is shown to the agents, and must be one line of at most 500 characters without control
@@ -128,6 +134,11 @@ request_id:
   description: The ID to give to the agents out of band. Empty in check mode if a request would be created.
   returned: success
   type: str
+key_owner:
+  description: The owner that the request names.
+  returned: success
+  type: str
+  version_added: 1.1.0
 expires:
   description: When the request expires (UTC).
   returned: success
@@ -158,6 +169,7 @@ ARGUMENT_SPEC = {
     **_options.AGENT_FILES,
     **_options.RECOVERY_REQUEST_KEYS,
     "key_owner": {"type": "str", "required": True, "no_log": False},
+    "email": {"type": "str"},
     "reason": {"type": "str", "required": True},
     "expires_in": {"type": "str", "default": "24h"},
     "signing_key": {"type": "str", "required": True, "no_log": False},

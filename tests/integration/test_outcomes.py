@@ -77,6 +77,28 @@ def test_a_renamed_and_rebuilt_host_is_restored(site: Site) -> None:
     assert f"Not restored: {site.key}" in site.play("restore_host", 2)
 
 
+def test_each_owners_keys_are_restored_as_soon_as_they_are_approved(site: Site) -> None:
+    items = []
+    key_ids = {}
+    for name in ("alice", "bob"):
+        key_ids[name] = site.scene.generate(site.host, f"{name}.key")
+        site.scene.archive(site.host, f"{name}.key", item={"key_owner": name})
+        items.append({**site.item, "key": str(site.host.folder / f"{name}.key"), "key_owner": name})
+        (site.host.folder / f"{name}.key").unlink()
+
+    asked = site.play("restore_host", 0, keyops_keys=items)
+    assert all(f"{known[:16]}: requested" in asked for known in key_ids.values())
+    request_ids = dict(zip(re.findall(r"Key owner: +(\w+)", asked), re.findall(r"Request ID: ([0-9a-f]{64})", asked)))
+    for agent in site.scene.agents[:2]:
+        agent.approve(site.scene.vault_path, request_ids["bob"], "bob")
+
+    printed = site.play("restore_host", 2, keyops_keys=items)
+    assert f"{key_ids['bob'][:16]}: recovered" in printed
+    assert "FAILED (QuorumNotReached)" in printed and "Request ID" not in printed
+    assert key_id(site.host.folder / "bob.key") == key_ids["bob"]
+    assert not (site.host.folder / "alice.key").exists()
+
+
 def test_approve_fails_for_a_share_that_it_cannot_release(site: Site) -> None:
     scene, agent = site.scene, site.scene.agents[0]
     broken = scene.generate(site.host)

@@ -54,7 +54,7 @@ def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, p
     for key_id, key in requested.items():
         if key.refusal:  # the evidence may have changed since the first step
             raise key.refusal
-        key_owner = task.params["key_owner"]
+        key_owner = key.item["key_owner"] or task.params["key_owner"]
         if reference.is_token(key.item["key"]):
             sealed_key, answer = token_keys.seal(key.item, str(key.usage), key_owner, groups, challenges[key_id])
             sealed[key_id] = _encode_sealed_key(sealed_key, answer)

@@ -28,6 +28,7 @@ class KeyItem(ExistingKeyItem):
     accept_declared_usage: bool
     place: str | None  # the path to record instead of ``key``
     rotation_dir: str | None
+    key_owner: str | None
 
 
 class OtherKeyItem(ExistingKeyItem):

@@ -16,6 +16,7 @@ class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
     pin: str | None
+    key_owner: str | None
 
 
 class Options(StateDirOptions):
@@ -84,6 +85,15 @@ class Row(KeyDescription):
     """The result for one key location."""
 
     text: str
+
+
+class LostRow(Row):
+    """A lost key that can be requested."""
+
+    #: The owner to name in its request.
+    request_owner: str | None
+    #: The open request that already covers it.
+    request_id: str | None
 
 
 #: The relay to the host lists the key references at which the vault expects no key.

@@ -25,6 +25,7 @@ class Options(StateDirOptions):
     agent_files: str | None
     keys: list[KeyItem] | None
     key_owner: str
+    email: str | None
     reason: str
     expires_in: str
     signing_key: str

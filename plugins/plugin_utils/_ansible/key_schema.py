@@ -103,6 +103,13 @@ class DeclaredKey(TypedDict, total=False):
         Union[bool, str],
         Option("`false` excludes a nonsigning key from the archive.", ["private_key", "key_archive", "key_rotation"]),
     ]
+    key_owner: Annotated[
+        str,
+        Option(
+            "The person or service for whom the key is archived, instead of `keyops_key_owner`.",
+            ["key_archive", "lost_key_info"],
+        ),
+    ]
     accept_declared_usage: Annotated[
         bool, Option("Trust `usage` for an existing key that has no other usage evidence.", ["key_archive"])
     ]

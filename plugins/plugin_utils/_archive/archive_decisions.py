@@ -161,7 +161,7 @@ def decide(
     certificates: Mapping[str, tuple[bytes, ...]],
     vault_facts: KeysInVault,
     spec: ArchiveSpec,
-    owners: Mapping[str, str] | None = None,
+    owners: Sequence[str | None] = (),
 ) -> list[ArchiveDecision]:
     """Decide for each key whether it is missing, may not be archived, is already archived, or must be archived now.
 
@@ -170,13 +170,14 @@ def decide(
         certificates: The DER certificates, by key ID.
         vault_facts: What the vault already stores about these keys.
         spec: The owner, recovery groups and policy that every archive must match.
-        owners: The owners by key ID, which replace the single owner in ``spec``.
+        owners: For each row, the owner who replaces the one in ``spec``, if any.
     """
     decisions = []
     for index, row in enumerate(rows):
         key_spec = spec
-        if owners:
-            key_spec = replace(spec, key_owner=owners[str(row["key_id"])])
+        owner = owners[index] if owners else None
+        if owner:
+            key_spec = replace(spec, key_owner=owner)
         decisions.append(_decide_for_key(index, row, certificates, vault_facts, key_spec))
     return decisions
 

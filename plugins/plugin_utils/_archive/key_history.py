@@ -11,19 +11,20 @@ It cannot remove a key from the list.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 #: The number of keys whose records are read at once.
 _KEYS_PER_BATCH = 500
+_MAX_NAMED_OWNERS = 10
 
 
 @dataclass(frozen=True)
@@ -34,14 +35,44 @@ class KeyHistory:
         revisions: The revisions of each key's record, sorted by key ID.
         unknown: The IDs of the keys without a valid revision, whose owner is therefore unknown.
         owners: All key owners in the vault.
+        other_owners: If the owner's name is an email address, the owners of further keys with a certificate for it.
     """
 
     revisions: RevisionsByKey = field(repr=False)
     unknown: tuple[str, ...]
     owners: frozenset[str] = field(default=frozenset(), repr=False)
+    other_owners: frozenset[str] = frozenset()
+
+    def select_by_address(self, key_owner: str, address: str) -> KeyHistory:
+        """Return the history of those keys that have a certificate for an email address.
+
+        Raises:
+            ObjectNotFound: The owner has keys, but none for this address.
+        """
+        selected = {}
+        addresses: set[str] = set()
+        for key_id, revisions in self.revisions.items():
+            key_addresses = certificate_addresses.collect(records.list_valid(revisions))
+            addresses |= key_addresses
+            if certificate_addresses.normalize(address) in key_addresses:
+                selected[key_id] = revisions
+        if self.revisions and not selected:
+            remedy = offer("look the address up with the playbook status", "correct")
+            nearest = suggest(address, addresses)
+            raise ObjectNotFound(f"email: no key of {key_owner!r} has a certificate for {address!r}{nearest}; {remedy}")
+        return replace(self, revisions=selected, other_owners=frozenset())
+
+    def explain_other_owners(self, key_owner: str) -> str:
+        """Say how to request the keys that are certified for the owner's address, but archived for other owners."""
+        names = sorted(self.other_owners)
+        remedy = offer(f"Request them with keyops_key_owner={names[0]} and keyops_request_email={key_owner}", "correct")
+        listed = ", ".join(repr(name) for name in names[:_MAX_NAMED_OWNERS])
+        return f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy}"
 
     def explain_unknown_owner(self, key_owner: str) -> str:
         """Return the error message for an owner without archived keys, which suggests a similar name."""
+        if self.other_owners:
+            return f"key_owner: the vault has no key of this owner. {self.explain_other_owners(key_owner)}"
         nearest = suggest(key_owner, self.owners)
         remedy = offer("look the owner up with the playbook status", "correct")
         return f"key_owner: the vault has no key of {key_owner!r}{nearest}; {remedy}"
@@ -55,6 +86,7 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
     own_revisions: dict[str, tuple[records.RevisionOrProblem, ...]] = {}
     without_owner: list[str] = []
     all_owners: set[str] = set()
+    other_owners: set[str] = set()
     listing = records.list_objects(vault)
     while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS_PER_BATCH)]:
         for key_id, revisions in records.read_revisions(vault, key_ids).items():
@@ -64,7 +96,9 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
                 own_revisions[key_id] = revisions
             elif revisions and not owners:
                 without_owner.append(key_id)
-    return KeyHistory(own_revisions, tuple(without_owner), frozenset(all_owners))
+            elif certificate_addresses.is_certified_for(records.list_valid(revisions), key_owner):
+                other_owners |= owners
+    return KeyHistory(own_revisions, tuple(without_owner), frozenset(all_owners), frozenset(other_owners))
 
 
 def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:

@@ -110,9 +110,8 @@ def run(
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
     """
     params = task.params
-    refuse_surrounding_whitespace(
-        [params["key_owner"]], "key_owner"
-    )  # keys already archived for such an owner can still be requested
+    # Keys that are already archived for such an owner can still be requested.
+    refuse_surrounding_whitespace([params["key_owner"], *(item["key_owner"] for item in params["keys"])], "key_owner")
     record_absent_agents(task)
     groups, recipients, layer_warnings = read_groups(params)
     host_states.require_in_service(task.vault, task.host)
@@ -144,11 +143,15 @@ def run(
     unconfirmed = new_agents.read_unconfirmed(task.vault, groups, vault_facts)
     warnings += unconfirmed.warnings
     spec = ArchiveSpec(params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined)
-    decisions = decide(rows, certificates, vault_facts, spec, owners)
+    if owners:
+        key_owners: list[str | None] = [owners[str(row["key_id"])] for row in rows]
+    else:
+        key_owners = [item["key_owner"] for item in task.params["keys"]]
+    decisions = decide(rows, certificates, vault_facts, spec, key_owners)
     being_destroyed = _find_being_destroyed(task, decisions, vault_facts, certified_ids)
     if being_destroyed:
         vault_facts = replace(vault_facts, destroyed=vault_facts.destroyed | being_destroyed)
-        decisions = decide(rows, certificates, vault_facts, spec, owners)
+        decisions = decide(rows, certificates, vault_facts, spec, key_owners)
     warnings += [problem.warning for problem in list_invalid_records(decisions, vault_facts)]
 
     refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _summarize_warnings(warnings))

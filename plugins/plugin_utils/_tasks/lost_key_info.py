@@ -26,8 +26,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import lost_key_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    key_history,
+    location_notes,
+    lost_keys,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -77,33 +82,34 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
-    request_id = _find_open_request(task.vault, reply.relay["requests"], rows, lost)
+    plan = lost_key_requests.plan(
+        task.vault, _choose_owners(task, lost, items_by_location), rows, reply.relay["requests"]
+    )
     return {
         **reply.raw,
         "results": rows,
-        "lost": lost,
+        "lost": plan.lost,
         "open_requests": reply.relay["requests"],
-        "open_request_id": request_id,
+        "open_request_ids": plan.request_ids,
         "unknown_host": unknown_host,
         "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
-        "restore_problem": _explain_restore_problem(task.host, rows, request_id),
+        "restore_problem": _explain_restore_problem(task.host, rows, bool(plan.request_ids)),
     }
 
 
-def _find_open_request(
-    vault: Vault, requests: list[protocol.PendingRequest], rows: list[protocol.Row], lost: list[protocol.Row]
-) -> str | None:
-    """Return the ID of the last usable request that covers all lost keys, and only keys of this host.
-
-    It may include a key that is present, because a killed run may have restored that without recording it.
-    """
-    own_ids = {row["key_id"] for row in rows}
-    lost_ids = {row["key_id"] for row in lost}
-    for request in reversed(requests):
-        fits = own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"])
-        if fits and stored_requests.can_continue(vault, request["request_id"]):
-            return request["request_id"]
-    return None
+def _choose_owners(
+    task: ControllerTask[protocol.Options], lost: list[protocol.Row], items_by_location: Mapping[str, protocol.KeyItem]
+) -> list[protocol.LostRow]:
+    """Return the lost keys, each with the owner to name in its request."""
+    revisions_by_key = records.read_revisions(task.vault, {str(row["key_id"]) for row in lost})
+    owned: list[protocol.LostRow] = []
+    for row in lost:
+        item = items_by_location.get(location_notes.normalize(row["key"]))
+        archived_for = key_history.collect_owners(revisions_by_key[str(row["key_id"])])
+        declared = item["key_owner"] if item else None
+        owner = lost_key_requests.choose_owner(task.host, task.params["key_owner"], declared, archived_for)
+        owned.append({**row, "request_owner": owner, "request_id": None})
+    return owned
 
 
 def _require_no_mistyped_item(
@@ -146,13 +152,13 @@ def _explain_request_problem(
     )
 
 
-def _explain_restore_problem(host: str, rows: list[protocol.Row], request_id: str | None) -> str | None:
+def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> str | None:
     """Return why the host will lack archived keys even after its lost keys are restored, or None."""
     named = [row for row in rows if row["named"]]
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable")]
     if blocked:
         return f"Not restored: {'; '.join(blocked[:_MAX_NAMED_KEYS])}"
-    if named or request_id or not any(row["state"] == "lost" for row in rows):
+    if named or has_request or not any(row["state"] == "lost" for row in rows):
         return None
 
     locations = ", ".join(row["key"] for row in rows[:_MAX_NAMED_KEYS])
@@ -195,7 +201,7 @@ def _inspect_host(
     unknown = [location for location in declared if location_notes.normalize(location) not in expected]
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
-        without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None)
+        without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None, key_owner=None)
         items: list[protocol.KeyItem] = []
         for location in key_locations:
             item = items_by_location.get(location_notes.normalize(location), without_secrets)

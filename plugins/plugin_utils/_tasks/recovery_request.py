@@ -73,9 +73,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     items = task.params["keys"]
     archived = None
     warnings: list[str] = []
+    if items is not None and task.params["email"]:
+        remedy = offer("give one or the other", "correct")
+        raise OptionError(f"email: it selects among all keys of the owner, and keys names them; {remedy}")
     if items is None:
         with task.log.refusals_recorded("request", []):
-            archived, key_ids, warnings = _select_owner_keys(task.vault, task.params["key_owner"])
+            archived, key_ids, warnings = _select_owner_keys(task.vault, task.params["key_owner"], task.params["email"])
         items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
     if not key_ids:
@@ -98,7 +101,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
-    result = {**reply.raw, "warnings": [*reply.warnings, *layer_warnings, *warnings]}
+    result = {
+        **reply.raw,
+        "key_owner": task.params["key_owner"],
+        "warnings": [*reply.warnings, *layer_warnings, *warnings],
+    }
     if task.check_mode:
         return result
 
@@ -106,16 +113,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return _store_request(task, key_ids, reply.relay["envelope"], result)
 
 
-def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list[str], list[str]]:
-    """Select the archived keys to recover when the task names only their owner.
+def _select_owner_keys(vault: Vault, key_owner: str, email: str | None) -> tuple[ArchivedKeys, list[str], list[str]]:
+    """Select the archived keys to recover when the task names only their owner, and possibly an address.
 
     Returns:
         What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
     """
     history = key_history.read(vault, key_owner)
+    if email:
+        history = history.select_by_address(key_owner, email)
     archived = _read_archived_keys(vault, history.revisions, history.revisions)
     destroyed = _find_destroyed(vault, history.revisions)
     key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
+
+    if history.other_owners:
+        warnings.append(f"this request is incomplete. {history.explain_other_owners(key_owner)}")
 
     valid = {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
     written_off = write_offs.read(vault, valid)

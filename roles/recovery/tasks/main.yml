@@ -21,17 +21,25 @@
     mode: u+rwx
   loop: "{{ __keyops_known.lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
 
+# The request looks at the host again, which replaces __keyops_known with the same facts.
 - name: Request all lost keys
   ansible.builtin.include_tasks: request.yml
-  when:
-    - __keyops_known.lost | length > 0
-    - __keyops_known.open_request_id is none
+  vars:
+    __keyops_unrequested: "{{ __keyops_known.lost | rejectattr('request_id') | list }}"
+  when: __keyops_unrequested | length > 0
 
 - name: Restore the keys
-  ansible.builtin.include_tasks: recover.yml
+  ansible.builtin.include_tasks: "{{ 'recover_owner.yml' if __keyops_known.open_request_ids | length > 1 else 'recover.yml' }}"
+  loop: "{{ __keyops_known.open_request_ids }}"
+  loop_control:
+    loop_var: __keyops_open_request_id
   vars:
-    keyops_request_id: "{{ __keyops_known.open_request_id }}"
-  when: __keyops_known.open_request_id is not none
+    keyops_request_id: "{{ __keyops_open_request_id }}"
+
+- name: Fail if the keys of some owners were not restored
+  ansible.builtin.fail:
+    msg: "{{ __keyops_owner_failures | join(' ') }}"
+  when: __keyops_known.open_request_ids | length > 1 and __keyops_owner_failures | length > 0
 
 - name: Fail if an archived key cannot be restored
   ansible.builtin.fail:

@@ -5,11 +5,11 @@
 - name: Check the selection of keys
   ansible.builtin.assert:
     that:
-      - not (keyops_request_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
+      - not (__keyops_asks_for_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
       - keyops_request_places is undefined or __keyops_requested_locations | length > 0
     fail_msg: >-
-      keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, and
-      keyops_request_places must not be empty.
+      keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, nor can
+      keyops_request_email, and keyops_request_places must not be empty.
     quiet: true
 
 - name: Ensure that the requester has a key and a certificate
@@ -24,39 +24,11 @@
     msg: "{{ __keyops_known.request_problem }}"
   when: __keyops_asks_for_lost | bool and __keyops_known.request_problem is not none
 
-- name: Create the recovery request
-  keyops.lifecycle.recovery_request:
-    vault: "{{ keyops_vault }}"
-    keys: "{{ omit if keyops_request_all | bool else __keyops_wanted }}"
-    key_owner: "{{ keyops_key_owner }}"
-    reason: "{{ keyops_reason }}"
-    expires_in: "{{ keyops_expires_in }}"
-    signing_key: "{{ keyops_requester_key }}"
-    signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
-    signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"
-    signing_certificate: "{{ __keyops_signing_certificate }}"
-    agent_files: "{{ keyops_agent_files | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
+# Loop over indexes: Ansible passes the items of a loop to callbacks, and a key may have a PIN.
+- name: Request the keys of each owner
+  ansible.builtin.include_tasks: create_request.yml
+  loop: "{{ range(__keyops_wanted_by_owner | length) | list }}"
+  loop_control:
+    loop_var: __keyops_owner_number
   vars:
-    __keyops_lost_to_request: "{{ __keyops_known.lost if __keyops_asks_for_lost | bool else [] }}"
-    __keyops_listed: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') }}"
-    __keyops_wanted: >-
-      {{ keyops_request_keys + (__keyops_lost_to_request | keyops.lifecycle.keys_to_request(__keyops_listed, __keyops_named_ids)) }}
-  register: keyops_request
-
-- name: Show what to tell the agents
-  ansible.builtin.debug:
-    msg:
-      - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
-      - "Key owner:  {{ keyops_key_owner }}"
-      - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
-      - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
-      - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
-      - When they have approved, run the playbook recover with -e keyops_request_id=ID, or restore_host again.
-      - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
-        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
-        or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'
-        else 'The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
-        else 'Run the playbook agents: it writes their letters.') }}"
-  vars:
-    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
+    __keyops_wanted: "{{ __keyops_wanted_by_owner[__keyops_owner_number] }}"

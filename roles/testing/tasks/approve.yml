@@ -16,7 +16,7 @@
   keyops.lifecycle.recovery_approval:
     vault: "{{ __keyops_testing_vault }}"
     request_id: "{{ keyops_request.request_id }}"
-    expected_owner: "{{ keyops_key_owner | default(inventory_hostname) }}"
+    expected_owner: "{{ keyops_request.key_owner | default(keyops_key_owner | default(inventory_hostname)) }}"
     agent: "{{ item }}"
     encryption_key: "{{ keyops_testing_dir }}/{{ item }}-encryption.key"
     signing_key: "{{ keyops_testing_dir }}/{{ item }}-signing.key"

@@ -89,6 +89,8 @@ class Host:
         }
         if name == "mail":
             item["passphrase"] = services.PASSPHRASE
+        elif name in ("backup", "alice"):
+            item["key_owner"] = f"{name}@example.com"
         elif name == "shop":
             item.update(key=item["certificate"], rotation_dir=str(self.disk / "rotation"))
         elif name == "smime":

@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Create the recovery request
+  keyops.lifecycle.recovery_request:
+    vault: "{{ keyops_vault }}"
+    keys: "{{ omit if __keyops_asks_for_all | bool else __keyops_wanted.items_to_request }}"
+    key_owner: "{{ __keyops_wanted.key_owner }}"
+    email: "{{ keyops_request_email | default(omit) }}"
+    reason: "{{ keyops_reason }}"
+    expires_in: "{{ keyops_expires_in }}"
+    signing_key: "{{ keyops_requester_key }}"
+    signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
+    signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"
+    signing_certificate: "{{ __keyops_signing_certificate }}"
+    agent_files: "{{ keyops_agent_files | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_request
+
+- name: Show what to tell the agents
+  ansible.builtin.debug:
+    msg:
+      - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
+      - "Key owner:  {{ __keyops_wanted.key_owner }}"
+      - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
+      - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
+      - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
+      - When they have approved, run the playbook recover with -e keyops_request_id=ID, or restore_host again.
+      - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
+        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
+        or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'
+        else 'The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
+        else 'Run the playbook agents: it writes their letters.') }}"
+  vars:
+    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
+
+- name: Keep each owner's request for the summary
+  ansible.builtin.set_fact:
+    __keyops_requests_by_owner: "{{ __keyops_requests_by_owner | default([]) + [keyops_request] }}"
+  when: __keyops_wanted_by_owner | length > 1
