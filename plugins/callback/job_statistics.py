@@ -9,14 +9,17 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: job_statistics
 type: aggregate
-short_description: Write archiving statistics and the head of the event log to a file
+short_description: Write the statistics of a run and the head of the event log to a file
 version_added: 1.0.0
 description:
   - Writes a JSON file for each run of C(ansible-playbook). It has the numbers of keys that were archived, already
     archived, refused or left pending, the numbers of failed and unreachable hosts, whether the event log verified, and
     the log's head. The runner of the role C(schedule) converts it to metrics.
-  - Only counts and one digest are read from the results of M(keyops.lifecycle.key_archive) and
-    M(keyops.lifecycle.lifecycle_log_info). Tasks with C(no_log) are not counted.
+  - It also names the hosts and keys that failed, and has each key's outcome and its certificate's expiry time after a
+    rotation.
+  - Only numbers, key references and one digest are read from the results of M(keyops.lifecycle.key_archive),
+    M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.rotated_keys) and M(keyops.lifecycle.lifecycle_log_info).
+    Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).
 options:
@@ -37,7 +40,10 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import unpack_callback_result
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    get_callback_host,
+    unpack_callback_result,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
 
 
@@ -55,31 +61,41 @@ class CallbackModule(CallbackBase):
         self._statistics = Statistics()
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        """Add the result of a task that succeeded on a host to the key archiving statistics."""
+        """Add the result of a task that succeeded on a host to the statistics."""
         self._count_task_result(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
-        """Add the result of a task that failed on a host to the key archiving statistics."""
+        """Add the result of a task that failed on a host to the statistics."""
         self._count_task_result(result, {"failed": True})  # callbacks get results without it
+        if not ignore_errors:
+            self._record_failure(result)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
-        """Add the result of a task whose host was unreachable to the key archiving statistics."""
+        """Add the result of a task whose host was unreachable to the statistics."""
         self._count_task_result(result, {"unreachable": True})
+        self._record_failure(result)
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
         """Record the failed and unreachable hosts at the end of the playbook."""
-        self._statistics.hosts.update(failed=len(stats.failures), unreachable=len(stats.dark))
+        self._statistics.finish(stats.failures, stats.dark)
+        self._write_statistics()
+
+    def _record_failure(self, result: Any) -> None:
+        self._statistics.take_failure(get_callback_host(result))
         self._write_statistics()
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
-        """If a task has archived keys or verified the event log, count its result and rewrite the statistics file.
+        """If a task has worked on keys or verified the event log, count its result and rewrite the statistics file.
 
         ``status`` has the flag ``failed`` or ``unreachable`` to add to the result.
         """
         task, returned = unpack_callback_result(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action
-        if self._statistics.take(action, outcome, task.args or {}, bool(task.check_mode)):
+        check_mode = bool(task.check_mode)
+        has_counts = self._statistics.take(action, outcome, task.args or {}, check_mode)
+        has_keys = self._statistics.take_keys(get_callback_host(result), action, outcome, check_mode)
+        if has_counts or has_keys:
             self._write_statistics()
 
     def _write_statistics(self) -> None:

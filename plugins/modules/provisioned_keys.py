@@ -139,6 +139,12 @@ staged:
   type: list
   elements: str
   version_added: 1.1.0
+failed_keys:
+  description: The keys that have a problem.
+  returned: when a step has failed
+  type: list
+  elements: str
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

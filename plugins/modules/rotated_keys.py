@@ -145,6 +145,13 @@ outcomes:
       C(message) of a failure.
   returned: unless the host or the vault has failed
   type: dict
+expires:
+  description:
+    - By key reference, when its certificate expires (UTC), or V(none) if it has none. A key that cannot be read is left
+      out.
+    - This is the new certificate if the run has put one into service, and otherwise the one that the run has found.
+  returned: unless the host or the vault has failed
+  type: dict
 switched:
   description: The references of the keys that were rotated, or would be.
   returned: unless the host or the vault has failed

@@ -7,9 +7,11 @@
 from __future__ import annotations
 
 import datetime
+import json
 import os
 import shutil
 import socket
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -18,6 +20,7 @@ import story
 from authorities import authority
 from cryptography import x509
 from estate import TLS, Estate
+from job_place import ScheduledJob
 from outside import inspect_vault, key_id
 from renewing import Roles, Service
 
@@ -94,6 +97,10 @@ def read_certificate(item):
     return x509.load_pem_x509_certificate(Path(item["certificate"]).read_bytes())
 
 
+def read_expiry_times(*items):
+    return {item["key"]: times.format_time(read_certificate(item).not_valid_after_utc) for item in items}
+
+
 def list_outcomes(result):
     return {Path(key).stem: row["outcome"] for key, row in result["outcomes"].items()}
 
@@ -130,6 +137,7 @@ def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advan
 
     result = site.rotate(*items)
     assert list_outcomes(result) == expected and "progress" not in result
+    assert result["expires"] == read_expiry_times(*items)
     assert [read_id(item) in old_ids for item in items] == [False, False, True]
     assert f"records/{read_id(items[1])}/2" in inspect_vault(site.host.vault_path).objects
     assert [name for name in site.list_files() if ".key." in name] == [f"mail.key.{old_ids[1][:16]}"]
@@ -156,11 +164,50 @@ def test_one_keys_problem_costs_nothing_and_does_not_block_the_others(site, faul
     assert site.count_issued() == (2 if check_mode else 3)
 
 
+def test_a_scheduled_job_reports_each_key(site, tmp_path):
+    """With the real playbook and callback."""
+    good, bad, idle = site.item("good"), site.item("bad"), site.item("idle")
+    site.provision(good, bad, idle)
+    variables = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "keyops_keys": [good, bad, idle],
+        "keyops_issuer": {"authority": {**site.issuer["authority"], "days": 40}},
+        "keyops_vault": {"path": str(site.host.vault_path)},
+        "keyops_state_dir": str(site.host.folder / "state"),
+        "keyops_rotate_key_ids": [read_id(good)],
+    }
+    (tmp_path / "inventory.json").write_text(json.dumps({"all": {"hosts": {"web1": variables}}}))
+    Path(bad["key"]).write_text("damaged")
+
+    job = ScheduledJob(tmp_path / "job")
+    inherited = ("ANSIBLE_", "PYTHONPYC", "XDG_", "KEYOPS_PRELOAD")
+    options = {
+        "playbook": "keyops.lifecycle.rotate",
+        "ansible_playbook": shutil.which("ansible-playbook"),
+        "inventory": [str(tmp_path / "inventory.json")],
+        "environment": {name: value for name, value in os.environ.items() if name.startswith(inherited)},
+        "failure_hook": ["env"],
+        "timeout": 500,
+    }
+    (job.folder / "job.json").write_text(json.dumps(json.loads(job.read("job.json")) | options))
+    assert job.run()[0] == 2
+
+    log = job.read("log/job/job.log")
+    assert "keys: rotated 1, renewed 0, waiting 0, failed 1, unchanged 1;" in log, log
+    assert f"web1 {good['key']}: rotated, expires {read_expiry_times(good)[good['key']]}\n" in log
+    assert "KEYOPS_FAILED_HOSTS=web1\n" in log and f"KEYOPS_FAILED_KEYS=web1 {bad['key']}\n" in log
+    for item in (good, idle):
+        expires = int(read_certificate(item).not_valid_after_utc.timestamp())
+        assert f'host="web1",key="{item["key"]}"}} {expires}\n' in job.read("metrics/keyops_job.prom")
+
+
 def test_provisioning_generates_no_key_whose_certificate_it_could_not_store(site):
     good, bad = site.item("good"), site.item("bad", certificate=str(site.host.folder / "no" / "such" / "bad.pem"))
     for check_mode in (True, False, False):
-        with pytest.raises(KeyopsError, match="the directory does not exist"):
+        with pytest.raises(KeyopsError, match="the directory does not exist") as raised:
             site.provision(good, bad, check_mode=check_mode)
+        assert raised.value.result["failed_keys"] == [bad["key"]]
     assert (site.list_files(), site.count_issued()) == (["good.csr", "good.key", "good.pem"], 1)
 
 
@@ -335,10 +382,12 @@ def test_a_rejected_certificate_is_rolled_back_and_not_ordered_again(site, advan
         assert result["error_class"] == "ServiceError" and "were restored" in result["msg"]
         assert (read_id(item), read_certificate(item)) == old and result["switched"] == []
         assert result["outcomes"][item["key"]]["key_id"] is None
+        assert result["expires"] == read_expiry_times(item)
         assert (service.state, service.served, site.count_issued()) == ("active", [old[1]], 2)
 
     site.rejected = lambda certificate: False
-    assert not site.rotate(item).get("failed")
+    result = site.rotate(item)
+    assert not result.get("failed") and result["expires"] == read_expiry_times(item)
     assert ["a service rejected" in warning for warning in site.roles.warnings] == [True] * reuse_key
     assert service.served == [read_certificate(item)] != [old[1]] and site.count_issued() == 2
     assert not [name for name in site.list_files() if ".key." in name]

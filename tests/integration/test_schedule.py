@@ -146,6 +146,7 @@ def test_jobs_that_cannot_be_are_refused_first(desk: ScheduleController) -> None
     wrong = {
         "name": {"name": "../up"},
         "cron": {"cron": "* * * * * root true #"},
+        "hour": {"cron": "17 25 * * *"},
         "arguments": {"arguments": ["-e", "a=b"]},
         "environment": {"environment_file": str(readable)},
     }
@@ -252,7 +253,7 @@ def test_a_failing_run_shows_and_calls_the_hook(desk: ScheduleController) -> Non
     assert (metric["last_exit_status"], metric["last_success_timestamp_seconds"]) == (2, 0)
     assert (metric["keys_archived"], metric["keys_pending"], metric["hosts_failed"]) == (0, 2, 1)
     lines = (desk.folder / "hook.broken").read_text().splitlines()
-    assert {"KEYOPS_JOB=broken", "KEYOPS_STATUS=2", "KEYOPS_REASON=failed"} <= set(lines)
+    assert {"KEYOPS_JOB=broken", "KEYOPS_STATUS=2", "KEYOPS_REASON=failed", "KEYOPS_FAILED_HOSTS=mail3"} <= set(lines)
     assert not [line for line in lines if desk.passphrase in line or desk.vault_passphrase_name in line]
 
 

@@ -8,7 +8,6 @@
     ansible_pipelining: true
     keyops_schedule_with: systemd
     keyops_schedule_start: false  # this play runs while the machine's disk is built
-    # The default of keyops_schedule_ansible_playbook is right for Debian's package: /usr/bin also has the interpreter.
     keyops_schedule_jobs:
       - name: rotate
         playbook: keyops.lifecycle.rotate

@@ -95,3 +95,4 @@ def test_the_callback_reads_templated_options_without_a_deprecation(tmp_path: Pa
     )
     assert "DEPRECATION WARNING" not in done.stderr
     assert json.loads(statistics.read_text())["keys"]["pending"] == 2
+    assert json.loads(statistics.read_text())["failed_hosts"] == ["localhost"]

@@ -214,6 +214,12 @@ def unpack_callback_result(result: Any) -> tuple[Any, Mapping[str, Any]]:
     return result._task, result._result
 
 
+def get_callback_host(result: Any) -> str:
+    """Return the inventory name of the host from the result that a callback gets."""
+    host = result.host if hasattr(result, "host") else result._host
+    return str(host.get_name())
+
+
 @contextlib.contextmanager
 def _garbage_collector_disabled() -> Iterator[None]:
     """Disable the garbage collector while Ansible builds a module's payload.

@@ -4,8 +4,9 @@
 
 """Collect the statistics of one run of ansible-playbook from the results of the collection's tasks.
 
-Only counts, one event number and one digest are written, so no secret in a result can reach the file. A result in an
-unexpected form is ignored, and never fails the play.
+Only numbers, one digest, host names and key references are written, and no message. References come from results and
+never from options, where one that the product refuses may contain a PIN. A result in an unexpected form is ignored, and
+never fails the play.
 """
 
 from __future__ import annotations
@@ -13,14 +14,20 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.rotation_statistics import (
+    RotatedKey,
+    read_rotated_keys,
+)
 
 FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"
 PROVISION = "keyops.lifecycle.provisioned_keys"
+ROTATE = "keyops.lifecycle.rotated_keys"
 LOG = "keyops.lifecycle.lifecycle_log_info"
 
 
@@ -34,11 +41,57 @@ class Statistics:
         hosts: The numbers of failed and unreachable hosts.
         log: ``valid``, the number of ``problems``, and the ``head`` of a valid event log; or None if the run did not
             verify the log.
+        rotation: By host and key reference, what a rotation has done.
+        failed_hosts: The hosts that have failed or were unreachable.
+        failed_keys: By host, the references of the keys that have failed.
     """
 
     keys: dict[str, int] | None = None
     hosts: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("failed", "unreachable"), 0))
     log: dict[str, Any] | None = None
+    rotation: dict[str, dict[str, RotatedKey]] = field(default_factory=dict)
+    failed_hosts: list[str] = field(default_factory=list)
+    failed_keys: dict[str, list[str]] = field(default_factory=dict)
+
+    def take_failure(self, host: str) -> None:
+        """Record that a task has failed on a host, in case the run is killed before ``finish``."""
+        if host not in self.failed_hosts:
+            self.failed_hosts.append(host)
+
+    def finish(self, failures: Mapping[str, int], unreachable: Mapping[str, int]) -> None:
+        """Record Ansible's final counts of failed tasks by host. They leave out the failures that were rescued."""
+        failed_hosts = {host for host, count in failures.items() if count}
+        unreachable_hosts = {host for host, count in unreachable.items() if count}
+        self.hosts = {"failed": len(failed_hosts), "unreachable": len(unreachable_hosts)}
+        self.failed_hosts = sorted(failed_hosts | unreachable_hosts)
+
+    def take_keys(self, host: str, action: str, result: Mapping[str, Any], check_mode: bool) -> bool:
+        """Record which of a host's keys a task or loop has rotated or failed for; return whether its module does so."""
+        if action not in (ARCHIVE, PROVISION, ROTATE):
+            return False
+        loop_results = [row for row in _list_rows(result) if "ansible_loop_var" in row]
+        for task_result in loop_results or [result]:
+            if action == ROTATE:
+                self._record_rotation(host, task_result, check_mode)
+            elif task_result.get("failed"):
+                self._update_failed_keys(host, _list_failed_keys(task_result))
+        return True
+
+    def _record_rotation(self, host: str, result: Mapping[str, Any], check_mode: bool) -> None:
+        """Record a result of rotated_keys. The role calls it several times, and the last result for a key counts."""
+        keys = read_rotated_keys(result, check_mode)
+        if keys is None:
+            return
+        self.rotation.setdefault(host, {}).update(keys)
+        failed = [key for key, row in keys.items() if row["outcome"] == "failed"]
+        self._update_failed_keys(host, failed, superseded=keys)
+
+    def _update_failed_keys(self, host: str, failed: Iterable[str], superseded: Iterable[str] = ()) -> None:
+        keys = set(self.failed_keys.pop(host, ()))
+        keys.difference_update(superseded)
+        keys.update(failed)
+        if keys:
+            self.failed_keys[host] = sorted(keys)
 
     def take(self, action: str, result: Mapping[str, Any], options: Mapping[str, Any], check_mode: bool) -> bool:
         """Add the result of a finished task or loop to the playbook run's statistics.
@@ -91,8 +144,25 @@ class Statistics:
         draft = path.with_name(f".{path.name}.{os.getpid()}")
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-            json.dump({"format": FORMAT, **asdict(self)}, file)
+            file.write(json.dumps({"format": FORMAT, **vars(self)}))
         os.replace(draft, path)
+
+
+def _list_rows(result: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the well-formed items of a result's ``results``."""
+    rows = result.get("results")
+    if not isinstance(rows, list):
+        return []
+    return [row for row in rows if isinstance(row, Mapping)]
+
+
+def _list_failed_keys(result: Mapping[str, Any]) -> list[str]:
+    """Return the keys that a failed result of key_archive or provisioned_keys is known to be about."""
+    keys = [row.get("key") for row in _list_rows(result) if row.get("refusal")]
+    for member in ("failed_keys", "lost_keys"):
+        if isinstance(result.get(member), (list, Mapping)):
+            keys.extend(result[member])
+    return [key for key in keys if isinstance(key, str)]
 
 
 def _classify(row: Mapping[str, Any], check_mode: bool) -> str:

@@ -93,6 +93,7 @@ class Progress:
 
     Attributes:
         results: The rows of key_rotation_info, as the run has first found the keys.
+        expires: By key reference, when the certificate that was last inspected expires; None if the key has none.
         key_ids: For each ID that the user has named, whether the host or the vault knows it.
         unrecorded: The due decryption keys that the vault did not know on this host when the run began.
         fresh_key_ids: The successors that this run has generated.
@@ -105,6 +106,7 @@ class Progress:
 
     is_first: bool = True
     results: list[Row] = field(default_factory=list)
+    expires: dict[str, str | None] = field(default_factory=dict)
     key_ids: dict[str, bool] = field(default_factory=dict)
     lost: str | None = None
     keys: dict[str, KeyProgress] = field(default_factory=dict)

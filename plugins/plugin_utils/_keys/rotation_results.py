@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import UncertifiedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import Progress, UncertifiedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
 
 
@@ -116,9 +116,20 @@ def build_changes(state: RotationState) -> TaskResult:
     return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
 
 
+def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
+    """Return when the keys' certificates expire. A new one counts only once no service can still have the old one."""
+    expiry_times = {row["key"]: row["not_after"] for row in progress.results}
+    for key, not_after in progress.expires.items():
+        if not progress.of(key).error and key not in progress.requests.served:
+            expiry_times[key] = not_after
+    return expiry_times
+
+
 def build_result(state: RotationState) -> TaskResult:
     """Return the task's result. It is a failure if any key has a problem."""
     progress = state.progress
+    for key, row in state.inspections.rows.items():
+        progress.expires[key] = row["not_after"]
     outcomes = {}
     for key, key_progress in progress.keys.items():
         outcome = "failed" if key_progress.error else key_progress.outcome
@@ -131,6 +142,7 @@ def build_result(state: RotationState) -> TaskResult:
         "key_ids": progress.key_ids,
         "lost": progress.lost,
         "outcomes": outcomes,
+        "expires": _list_expiry_times(progress),
         "switched": list(dict.fromkeys([*rotated, *progress.requests.announced])),  # handlers may read it
         "removed": progress.removed,
     }

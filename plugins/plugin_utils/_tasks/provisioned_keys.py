@@ -461,6 +461,7 @@ def _combine_results(outcome: PassResult) -> TaskResult:
     failures = _select_failures(outcome.steps.values())
     if failures:
         result["failed"] = True
+        result["failed_keys"] = sorted(outcome.errors)
         result["msg"] = ". ".join(str(failure.get("msg")) for failure in failures)
         if "error_class" in failures[0]:
             result["error_class"] = failures[0]["error_class"]

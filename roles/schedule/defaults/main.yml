@@ -8,7 +8,7 @@ keyops_schedule_start: true
 keyops_schedule_packages: [cron]
 keyops_schedule_user: "{{ lookup('ansible.builtin.pipe', 'id -un') }}"
 keyops_schedule_python: /usr/bin/python3
-keyops_schedule_ansible_playbook: "{{ ansible_playbook_python | dirname }}/ansible-playbook"
+keyops_schedule_ansible_playbook: "{{ lookup('keyops.lifecycle.playbook_program') }}"
 keyops_schedule_config_dir: /etc/keyops/schedule
 keyops_schedule_library_dir: /usr/local/lib/keyops
 keyops_schedule_state_dir: /var/lib/keyops/schedule

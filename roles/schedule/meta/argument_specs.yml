@@ -52,7 +52,7 @@ argument_specs:
           cron:
             description:
               - The schedule, as five fields of C(crontab(5)) or one of V(@hourly), V(@daily), V(@weekly) and V(@monthly).
-                Required with cron.
+                Required with cron. A schedule that cron would reject or never run is refused.
             type: str
             default: ""
           jitter:
@@ -98,8 +98,8 @@ argument_specs:
             default: approle
           failure_hook:
             description:
-              - A command and its arguments, run when the job fails. It receives E(KEYOPS_JOB), E(KEYOPS_STATUS) and
-                E(KEYOPS_REASON), but nothing from the environment file.
+              - A command and its arguments, run when the job fails. It receives E(KEYOPS_JOB), E(KEYOPS_STATUS),
+                E(KEYOPS_REASON), E(KEYOPS_FAILED_HOSTS) and E(KEYOPS_FAILED_KEYS), but nothing from the environment file.
             type: list
             elements: str
             default: []
@@ -135,7 +135,7 @@ argument_specs:
         type: path
         default: /usr/bin/python3
       keyops_schedule_ansible_playbook:
-        description: Path of C(ansible-playbook). The default is in the directory of the Python interpreter that runs this play.
+        description: Path of C(ansible-playbook). The default is the one that runs this play.
         type: path
       keyops_schedule_config_dir:
         description: Directory for the jobs' configuration files.
@@ -146,7 +146,7 @@ argument_specs:
         type: path
         default: /usr/local/lib/keyops
       keyops_schedule_state_dir:
-        description: Directory for each job's lock, statistics and head of the event log.
+        description: Directory for each job's lock, statistics, expiry times and head of the event log.
         type: path
         default: /var/lib/keyops/schedule
       keyops_schedule_log_dir:

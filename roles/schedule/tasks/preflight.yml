@@ -33,15 +33,15 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: Check that each job has a schedule
+- name: Check that each job has a valid schedule
   ansible.builtin.assert:
     that: >-
       (item.on_calendar is regex('[A-Za-z0-9*][A-Za-z0-9*:.,/~ _+-]*', match_type='fullmatch') if __keyops_schedule_systemd | bool
-       else item.cron is regex('(@(hourly|daily|weekly|monthly)|[0-9*][!-~]*( [0-9A-Za-z*][0-9A-Za-z*,/-]*){4})', match_type='fullmatch'))
+       else item.cron | keyops.lifecycle.cron_problem == '')
     fail_msg: >-
       keyops_schedule_jobs: the job {{ item.name }} needs
       {{ 'on_calendar, a calendar expression of systemd.time(7)' if __keyops_schedule_systemd | bool
-         else 'cron, five fields of crontab(5) separated by single spaces, or @hourly, @daily, @weekly or @monthly' }}.
+         else 'a valid schedule in cron: ' ~ item.cron | keyops.lifecycle.cron_problem }}.
     quiet: true
   loop: "{{ __keyops_schedule_present }}"
   loop_control:

@@ -24,6 +24,7 @@ DIGEST = "0" * 64
 
 
 MALFORMED = [
+    *('{"failed_hosts": [1]}', '{"failed_keys": []}', '{"rotation": {"web": {"/a": {"outcome": "rotated"}}}}'),
     *('{"keys": {"archived": "x"}}', '{"keys": {"archived": true}}', '{"keys": {"archived": 1.5}}', '{"keys": [1]}'),
     *('{"hosts": 1}', '{"log": 1}', '{"log": {"valid": 1, "problems": 0}}', '{"log": {"valid": true}}'),
     *('{"log": {"valid": true, "problems": 0, "head": 3}}', '{"keys": {"archived": null}}', "[" * 100_000),

@@ -30,7 +30,8 @@ from typing import NoReturn, TextIO
 
 from job_check import check_job
 from job_files import Job, Problem, locked, open_log, overwrite_in_place, read_json, write_atomically, write_log_line
-from job_metric import format_metrics
+from job_keys import count_keys, log_keys, update_expiry_times
+from job_metric import format_expiry_metrics, format_metrics
 from job_run import CALLBACK, call_failure_hook, run_playbook
 from job_secret_id import check_remaining_lifetime, renew_secret_id
 
@@ -147,6 +148,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
     except OSError as error:
         problem = build_write_problem(error)
 
+    is_complete = problem is None
     duration = round(time.monotonic() - start_clock, 3)
     run_metrics = {"last_run_timestamp_seconds": round(start_time, 3), "last_duration_seconds": duration}
     if problem is None or problem.status != INTERRUPTED:
@@ -156,19 +158,22 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
 
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the remaining steps are brief
     run_metrics["last_exit_status"] = problem.status if problem else 0
+    expiry_times = update_expiry_times(job, statistics, is_complete, log)
     try:
-        overwrite_in_place(job.metric_file, format_metrics(job, state, run_metrics, statistics))
+        metrics = format_metrics(job, state, run_metrics, statistics) + format_expiry_metrics(job, expiry_times)
+        overwrite_in_place(job.metric_file, metrics)
     except OSError as error:
         metric_problem = build_write_problem(error)
         write_log_line(log, str(metric_problem))
         if problem is None:
             problem = metric_problem
 
-    key_counts = statistics.get("keys") or {}
+    log_keys(statistics, log)
+    key_counts = count_keys(statistics)
     counts = ", ".join(f"{name} {count}" for name, count in key_counts.items())
     write_log_line(log, f"{job.name} finished after {duration} s, keys: {counts or 'none'}; {problem or 'success'}")
     if problem:
-        call_failure_hook(job, problem, log)
+        call_failure_hook(job, problem, statistics, log)
         raise problem
 
 

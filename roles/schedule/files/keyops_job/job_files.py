@@ -18,12 +18,13 @@ import os
 import re
 import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TextIO
 
 SKIPPED = 75  # the previous run is still in progress
 UNUSABLE = 78  # the configuration, the environment file or the state is unusable
+LAST_TIMESTAMP = 253_402_300_799  # the end of the year 9999
 
 
 class Problem(Exception):
@@ -110,6 +111,7 @@ class Job:
 
         self.state_file = self.directory / "state.json"
         self.statistics_file = self.directory / "statistics.json"
+        self.expiry_file = self.directory / "expiry.json"
         self.variables_file = self.directory / "variables.json"
         self.skipped_runs_file = self.directory / "skipped"
         self.secret_id_file = self.directory / "secret_id.json"
@@ -134,7 +136,7 @@ class Job:
         return state
 
     def read_statistics(self) -> dict:
-        """Return the key counts, host counts and event log check that the callback plugin recorded for the job's run.
+        """Return what the callback plugin recorded about the keys, the hosts and the event log in the job's run.
 
         The result is empty if the plugin wrote no statistics file.
 
@@ -148,7 +150,8 @@ class Job:
         key_counts = statistics.get("keys") or {}
         host_counts = statistics.get("hosts") or {}
         verification = statistics.get("log") or None
-        if not (is_count_mapping(key_counts) and is_count_mapping(host_counts) and is_log_verification(verification)):
+        has_counts = is_mapping_of(key_counts, is_count) and is_mapping_of(host_counts, is_count)
+        if not (has_counts and is_log_verification(verification) and has_valid_names(statistics)):
             raise Problem(UNUSABLE, "statistics", f"the statistics file {self.statistics_file} is malformed")
 
         head = self._read_head()
@@ -186,9 +189,39 @@ def is_count(value: object) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
-def is_count_mapping(value: object) -> bool:
-    """Return whether a value is a dictionary of non-negative integers."""
-    return isinstance(value, dict) and all(is_count(count) for count in value.values())
+def is_timestamp(value: object) -> bool:
+    """Return whether a value is a time that a certificate can have, in seconds since 1970."""
+    return type(value) is int and abs(value) <= LAST_TIMESTAMP
+
+
+def is_mapping_of(value: object, is_valid: Callable[[object], bool]) -> bool:
+    """Return whether a value is a dictionary whose values all pass a test."""
+    return isinstance(value, dict) and all(is_valid(member) for member in value.values())
+
+
+def has_valid_names(statistics: dict) -> bool:
+    """Return whether the statistics of single hosts and keys are well-formed. An older callback plugin writes none."""
+    return (
+        is_name_list(statistics.get("failed_hosts", []))
+        and is_mapping_of(statistics.get("failed_keys", {}), is_name_list)
+        and is_mapping_of(statistics.get("rotation", {}), lambda keys: is_mapping_of(keys, is_rotated_key))
+    )
+
+
+def is_name_list(value: object) -> bool:
+    """Return whether a value is a list of strings."""
+    return isinstance(value, list) and all(isinstance(name, str) for name in value)
+
+
+def is_rotated_key(value: object) -> bool:
+    """Return whether a value is a well-formed result of one key's rotation."""
+    return (
+        isinstance(value, dict)
+        and isinstance(value.get("outcome"), str)
+        and isinstance(value.get("is_masked"), bool)
+        and "expires" in value
+        and (value["expires"] is None or is_timestamp(value["expires"]))
+    )
 
 
 def is_log_verification(value: object) -> bool:

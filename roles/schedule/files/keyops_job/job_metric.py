@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from job_files import Job
+from job_keys import ExpiryTimes, count_keys, escape_name
 
 #: The name, type and help text of each metric.
 METRICS = (
@@ -20,6 +21,12 @@ METRICS = (
     ("keys_present", "gauge", "Keys that were in the vault already."),
     ("keys_refused", "gauge", "Keys that may not be archived."),
     ("keys_pending", "gauge", "Keys that should be in the vault and are not yet."),
+    ("keys_rotated", "gauge", "Keys that the last run replaced."),
+    ("keys_renewed", "gauge", "Keys that the last run kept and gave a new certificate."),
+    ("keys_waiting", "gauge", "Keys whose successor waits for a certificate from the operator."),
+    ("keys_failed", "gauge", "Keys that the last run failed to rotate, renew or inspect."),
+    ("keys_unchanged", "gauge", "Keys that the last rotation left as they were."),
+    ("keys_due", "gauge", "Keys that the last run would have rotated or renewed without check mode."),
     ("hosts_failed", "gauge", "Hosts on which a task of the last run failed."),
     ("hosts_unreachable", "gauge", "Hosts that the last run did not reach."),
     ("log_valid", "gauge", "Whether the event log verified, 1 or 0."),
@@ -54,6 +61,24 @@ def format_metrics(job: Job, state: dict, run_metrics: dict, statistics: dict) -
     return "\n".join(lines) + "\n"
 
 
+def format_expiry_metrics(job: Job, expiry_times: ExpiryTimes) -> str:
+    """Return the expiry time of each certificate in the text format of Prometheus, or nothing if there is none."""
+    if not expiry_times:
+        return ""
+    name = "keyops_job_certificate_expiry_timestamp_seconds"
+    lines = [f"# HELP {name} When the certificate of a key expires.", f"# TYPE {name} gauge"]
+    for host, keys in sorted(expiry_times.items()):
+        for key, expires in sorted(keys.items()):
+            labels = f'name="{job.name}",host="{escape_label(host)}",key="{escape_label(key)}"'
+            lines.append(f"{name}{{{labels}}} {expires}")
+    return "\n".join(lines) + "\n"
+
+
+def escape_label(value: str) -> str:
+    """Return a name as the value of a label."""
+    return escape_name(value).replace("\\", "\\\\").replace('"', '\\"')
+
+
 def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -> dict[str, float]:
     """Return the value of each known Prometheus metric of a scheduled job, by name.
 
@@ -64,8 +89,8 @@ def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -
     values["last_success_timestamp_seconds"] = state.get("last_success", 0)
     values["skipped_runs_total"] = job.skipped_runs_file.stat().st_size if job.skipped_runs_file.exists() else 0
 
-    for group in ("keys", "hosts"):
-        counts = statistics.get(group) or {}
+    groups = {"keys": count_keys(statistics), "hosts": statistics.get("hosts") or {}}
+    for group, counts in groups.items():
         for name, count in counts.items():
             values[f"{group}_{name}"] = int(count)
 

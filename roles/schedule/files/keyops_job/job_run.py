@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TextIO
 
 from job_files import UNUSABLE, Job, Problem, read_secrets, write_atomically, write_log_line
+from job_keys import format_for_hook, list_failed_hosts, list_failed_keys
 from job_secret_id import apply_renewed_secret_id
 
 TIMED_OUT = 124
@@ -160,15 +161,21 @@ def list_descendants(ancestor: int) -> list[int]:
     return family[1:]
 
 
-def call_failure_hook(job: Job, problem: Problem, log: TextIO) -> None:
+def call_failure_hook(job: Job, problem: Problem, statistics: dict, log: TextIO) -> None:
     """Run the command that a scheduled job has configured for failures, if any.
 
-    The command gets the job's name, exit status and failure reason as environment variables, and no secret.
+    Its environment has the job's name, exit status and failure reason, the failed hosts and keys, and no secret.
     """
     if not job.options["failure_hook"]:
         return
 
-    failure = {"KEYOPS_JOB": job.name, "KEYOPS_STATUS": str(problem.status), "KEYOPS_REASON": problem.reason}
+    failure = {
+        "KEYOPS_JOB": job.name,
+        "KEYOPS_STATUS": str(problem.status),
+        "KEYOPS_REASON": problem.reason,
+        "KEYOPS_FAILED_HOSTS": format_for_hook(list_failed_hosts(statistics)),
+        "KEYOPS_FAILED_KEYS": format_for_hook(list_failed_keys(statistics)),
+    }
     try:
         completed = subprocess.run(  # noqa: S603
             job.options["failure_hook"],

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Every kind of result is counted once, and nothing but numbers and one digest comes out."""
+"""Every kind of result is counted once, and no message or option comes out."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
     ARCHIVE,
     LOG,
     PROVISION,
+    ROTATE,
     Statistics,
 )
 
@@ -102,3 +103,40 @@ def test_the_file_is_whole_private_and_has_no_secret(tmp_path: Path) -> None:
     assert SECRET not in path.read_text()
     assert json.loads(path.read_text())["keys"]["archived"] == 1
     assert [file.name for file in tmp_path.iterdir()] == [path.name]
+
+
+def test_the_last_result_of_a_rotation_counts() -> None:
+    statistics = Statistics()
+    failed = {"outcome": "failed", "error": {"message": SECRET}}
+    first = {"outcomes": {"/a": failed, "/b": failed}, "expires": {"/a": "1970-01-01T00:00:09Z", "/c": None}}
+    second = {"outcomes": {"/a": {"outcome": "rotated"}, "/b": failed}, "expires": {"/a": "1970-01-02T00:00:00Z"}}
+    for result in (first, second, {"failed": True, "msg": SECRET}):
+        assert statistics.take_keys("web", ROTATE, result, False)
+    outcomes = {key: (row["outcome"], row["expires"]) for key, row in statistics.rotation["web"].items()}
+    assert outcomes == {"/a": ("rotated", 86400), "/b": ("failed", None), "/c": ("unchanged", None)}
+    assert statistics.failed_keys == {"web": ["/b"]} and SECRET not in repr(statistics)
+
+
+def test_a_predicted_rotation_with_a_masked_time() -> None:
+    statistics = Statistics()
+    result = {"outcomes": {"/a": {"outcome": "renewed"}}, "expires": {"/a": "$REDACTED$030-01-01T00:00:00Z"}}
+    statistics.take_keys("web", ROTATE, result, True)
+    assert statistics.rotation == {"web": {"/a": {"outcome": "due", "expires": None, "is_masked": True}}}
+
+
+def test_the_keys_of_a_failed_task_are_named() -> None:
+    statistics = Statistics()
+    rows = [{"key": "/refused", "refusal": {"message": SECRET}}, {"key": "/good", "refusal": None}]
+    failure = {"failed": True, "results": rows, "lost_keys": {"/lost": DIGEST}}
+    statistics.take_keys("skips", ARCHIVE, {"results": rows}, False)
+    statistics.take_keys("mail", ARCHIVE, {"results": [{"ansible_loop_var": "item", **failure}]}, False)
+    statistics.take_keys("web", PROVISION, {"failed": True, "failed_keys": ["/a"]}, False)
+    assert statistics.failed_keys == {"mail": ["/lost", "/refused"], "web": ["/a"]}
+
+
+def test_a_rescued_host_has_not_failed() -> None:
+    statistics = Statistics()
+    statistics.take_failure("rescued")
+    assert statistics.failed_hosts == ["rescued"]
+    statistics.finish({"rescued": 0, "web": 2}, {"down": 1})
+    assert (statistics.failed_hosts, statistics.hosts) == (["down", "web"], {"failed": 1, "unreachable": 1})

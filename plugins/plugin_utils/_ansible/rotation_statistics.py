@@ -1,0 +1,63 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read what became of each key from a result of rotated_keys, for the statistics of a scheduled job.
+
+The only text that is taken from the result is the keys' references.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+_REPLACED = ("rotated", "renewed")
+_UNFINISHED = ("waiting", "failed")
+
+
+class RotatedKey(TypedDict):
+    """One key after a rotation."""
+
+    #: ``rotated``, ``renewed``, ``waiting``, ``failed`` or ``unchanged``. In check mode, the first two are ``due``.
+    outcome: str
+    #: When its certificate expires, in seconds since 1970; None if it has none or that is unknown.
+    expires: int | None
+    #: The result has an expiry time that cannot be read, because Ansible has masked part of it.
+    is_masked: bool
+
+
+def read_rotated_keys(result: Mapping[str, Any], check_mode: bool) -> dict[str, RotatedKey] | None:
+    """Return the keys by reference, or None if the task has failed as a whole."""
+    outcomes = result.get("outcomes")
+    expiry_times = result.get("expires")
+    if not isinstance(outcomes, Mapping) or not isinstance(expiry_times, Mapping):
+        return None
+
+    keys = {}
+    for key in {**expiry_times, **outcomes}:
+        expiry_text = expiry_times.get(key)
+        expires = _read_time(expiry_text)
+        is_masked = expiry_text is not None and expires is None
+        outcome = _read_outcome(outcomes.get(key), check_mode)
+        keys[str(key)] = RotatedKey(outcome=outcome, expires=expires, is_masked=is_masked)
+    return keys
+
+
+def _read_outcome(row: object, check_mode: bool) -> str:
+    outcome = row.get("outcome") if isinstance(row, Mapping) else None
+    if outcome in _REPLACED and check_mode:
+        return "due"
+    if outcome in (*_REPLACED, *_UNFINISHED):
+        return str(outcome)
+    return "unchanged"
+
+
+def _read_time(text: object) -> int | None:
+    try:
+        return int(times.parse(str(text)).timestamp())
+    except FormatError:
+        return None

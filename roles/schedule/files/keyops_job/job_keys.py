@@ -1,0 +1,142 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report on single hosts and keys: what a run has rotated, what has failed, and when the certificates expire.
+
+An expiry time outlasts the runs that cannot see or renew its certificate, because that is when its alert matters.
+Names are escaped, so that none can add a line to the log, the metrics or the failure hook's lists.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections import Counter
+from collections.abc import Iterator
+from typing import TextIO
+
+from job_files import Job, Problem, is_mapping_of, is_timestamp, read_json, write_atomically, write_log_line
+
+#: By host and key reference, the time at which the key's certificate expires.
+ExpiryTimes = dict[str, dict[str, int]]
+
+#: The outcomes that are always counted. ``due`` occurs only in check mode.
+OUTCOMES = ("rotated", "renewed", "waiting", "failed", "unchanged")
+#: The limits of a list for the failure hook. Linux starts no program with a variable of more than 128 KiB.
+MAX_HOOK_LINES = 100
+MAX_HOOK_LINE_LENGTH = 300
+
+_LOG_TEXTS = {
+    "rotated": "rotated",
+    "renewed": "renewed",
+    "waiting": "its successor waits for a certificate",
+    "due": "would be rotated or renewed",
+}
+
+
+def escape_name(name: str) -> str:
+    """Return a host name or key reference with escape sequences in place of its unprintable characters."""
+    return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in name)
+
+
+def iterate_rotation(statistics: dict) -> Iterator[tuple[str, str, dict]]:
+    """Yield the host, the reference and the result of each key that the run has considered for rotation."""
+    for host, keys in sorted(statistics.get("rotation", {}).items()):
+        for key, row in sorted(keys.items()):
+            yield host, key, row
+
+
+def count_keys(statistics: dict) -> dict[str, int]:
+    """Return the numbers of keys by outcome, of archiving and of rotation."""
+    counts = dict(statistics.get("keys") or {})
+    if statistics.get("rotation"):
+        counts.update(dict.fromkeys(OUTCOMES, 0))
+        counts.update(Counter(row["outcome"] for _host, _key, row in iterate_rotation(statistics)))
+    return counts
+
+
+def list_failed_hosts(statistics: dict) -> list[str]:
+    """Return the names of the hosts that have failed, were unreachable or have a key that has failed."""
+    hosts = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}
+    return [escape_name(host) for host in sorted(hosts)]
+
+
+def list_failed_keys(statistics: dict) -> list[str]:
+    """Return ``HOST KEY`` for each key that has failed."""
+    lines = []
+    for host, keys in sorted(statistics.get("failed_keys", {}).items()):
+        lines += [escape_name(f"{host} {key}") for key in keys]
+    return lines
+
+
+def format_for_hook(lines: list[str]) -> str:
+    """Join lines to the value of an environment variable. A last line counts those that do not fit."""
+    shown = [line[:MAX_HOOK_LINE_LENGTH] for line in lines[:MAX_HOOK_LINES]]
+    if len(lines) > MAX_HOOK_LINES:
+        shown.append(f"and {len(lines) - MAX_HOOK_LINES} more")
+    return "\n".join(shown)
+
+
+def log_keys(statistics: dict, log: TextIO) -> None:
+    """Log each key that the run has rotated or left waiting, and the keys and hosts that have failed."""
+    masked_count = 0
+    for host, key, row in iterate_rotation(statistics):
+        masked_count += row["is_masked"]
+        text = _LOG_TEXTS.get(row["outcome"])
+        if not text:
+            continue
+        if row["expires"] is not None:
+            text += time.strftime(", expires %Y-%m-%dT%H:%M:%SZ", time.gmtime(row["expires"]))
+        write_log_line(log, escape_name(f"{host} {key}: {text}"))
+
+    if masked_count:
+        write_log_line(
+            log,
+            f"{masked_count} expiry time(s) cannot be exported, because Ansible masks the numbers of an encrypted "
+            "variables file in them; encrypt only the secrets (docs/reference/supported.md, Masked IDs)",
+        )
+    for name in list_failed_keys(statistics):
+        write_log_line(log, f"{name}: FAILED")
+    failed_hosts = list_failed_hosts(statistics)
+    if failed_hosts:
+        write_log_line(log, f"failed hosts: {', '.join(failed_hosts)}")
+
+
+def update_expiry_times(job: Job, statistics: dict, is_complete: bool, log: TextIO) -> ExpiryTimes:
+    """Combine the expiry times of this run with those of earlier runs, and save and return them.
+
+    Args:
+        is_complete: Whether the playbook succeeded, so that the hosts and keys that it did not report are gone.
+    """
+    earlier = {} if is_complete else read_expiry_times(job, log)
+    expiry_times = {host: keys for host, keys in earlier.items() if host not in statistics.get("rotation", {})}
+    for host, key, row in iterate_rotation(statistics):
+        candidates = [row["expires"]]
+        if row["outcome"] == "failed":  # its service may still present an older certificate than the file has
+            candidates.append(earlier.get(host, {}).get(key))
+        known = [candidate for candidate in candidates if candidate is not None]
+        if known:
+            expiry_times.setdefault(host, {})[key] = min(known)
+
+    try:
+        if expiry_times or job.expiry_file.exists():
+            write_atomically(job.expiry_file, json.dumps(expiry_times))
+    except OSError as error:  # the metrics of this run are still correct
+        write_log_line(log, f"{job.expiry_file} cannot be written: {error.strerror}")
+    return expiry_times
+
+
+def read_expiry_times(job: Job, log: TextIO) -> ExpiryTimes:
+    """Return the expiry times that the last run saved. A damaged file is logged and counts as empty."""
+    if not job.expiry_file.exists():
+        return {}
+    try:
+        expiry_times = read_json(job.expiry_file, "the file")
+    except Problem as problem:
+        write_log_line(log, f"{problem}; ignoring the expiry times of earlier runs")
+        return {}
+    if not all(is_mapping_of(keys, is_timestamp) for keys in expiry_times.values()):
+        write_log_line(log, f"the file {job.expiry_file} is malformed; ignoring the expiry times of earlier runs")
+        return {}
+    return expiry_times

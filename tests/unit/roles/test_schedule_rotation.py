@@ -1,0 +1,95 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What the runner of scheduled jobs reports about single hosts and keys: metrics, log and failure hook."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from job_place import ScheduledJob
+from prometheus_client.parser import text_string_to_metric_families
+
+SOON, LATER = 1_800_000_000, 1_900_000_000
+
+
+def key(outcome: str, expires: int | None, is_masked: bool = False) -> dict:
+    return {"outcome": outcome, "expires": expires, "is_masked": is_masked}
+
+
+def run(job: ScheduledJob, status: int, **statistics: object) -> dict[tuple[str, str], float]:
+    """Run the job with these statistics, and return the exported expiry times by host and key."""
+    (job.folder / "numbers").write_text(json.dumps({"hosts": {"failed": 0}, **statistics}))
+    (job.folder / "status").write_text(str(status))
+    assert job.run()[0] == status
+    for family in text_string_to_metric_families(job.read("metrics/keyops_job.prom")):
+        if family.name == "keyops_job_certificate_expiry_timestamp_seconds":
+            return {(sample.labels["host"], sample.labels["key"]): sample.value for sample in family.samples}
+    return {}
+
+
+@pytest.fixture(name="job")
+def _job(tmp_path: Path) -> ScheduledJob:
+    job = ScheduledJob(tmp_path)
+    playbook = tmp_path / "playbook"
+    playbook.write_text(playbook.read_text().replace("exit 0", f"exit $(cat {tmp_path}/status)"))
+    hook = f'printf %s "$KEYOPS_FAILED_HOSTS" > {tmp_path}/hosts; printf %s "$KEYOPS_FAILED_KEYS" > {tmp_path}/keys'
+    (tmp_path / "hook").write_text(f"#!/bin/sh\n{hook}\n")
+    return job
+
+
+def test_a_rotation_is_logged_and_exported(job: ScheduledJob) -> None:
+    keys = {"/new": key("rotated", LATER), "/old": key("unchanged", SOON), "/bare": key("rotated", None)}
+    assert run(job, 0, rotation={"web": keys}) == {("web", "/new"): LATER, ("web", "/old"): SOON}
+    log = job.read("log/job/job.log")
+    assert "web /new: rotated, expires 2030-03-17T17:46:40Z\n" in log and "web /bare: rotated\n" in log
+    assert "keys: rotated 2, renewed 0, waiting 0, failed 0, unchanged 1; success" in log and "/old" not in log
+    assert 'keyops_job_keys_rotated{name="job"} 2\n' in job.read("metrics/keyops_job.prom")
+
+
+def test_an_expiry_time_outlasts_failures_until_a_run_succeeds(job: ScheduledJob) -> None:
+    keys = {name: key("unchanged", SOON) for name in ("/damaged", "/unserved", "/good", "/dropped")}
+    first = run(job, 0, rotation={"web": keys, "down": {"/a": key("unchanged", SOON)}})
+    assert run(job, 2) == first, "the vault is sealed"
+
+    keys = {"/damaged": key("failed", None), "/unserved": key("failed", LATER), "/good": key("rotated", LATER)}
+    failures = {"failed_hosts": ["web", "down"], "failed_keys": {"web": ["/damaged", "/unserved"]}}
+    assert run(job, 4, rotation={"web": keys}, **failures) == {
+        ("down", "/a"): SOON,
+        ("web", "/damaged"): SOON,
+        ("web", "/unserved"): SOON,
+        ("web", "/good"): LATER,
+    }
+    assert (job.read("hosts"), job.read("keys")) == ("down\nweb", "web /damaged\nweb /unserved")
+    assert "web /damaged: FAILED\n" in job.read("log/job/job.log")
+
+    assert run(job, 0, rotation={"web": {"/good": key("unchanged", LATER)}}) == {("web", "/good"): LATER}
+
+
+def test_unusual_names_add_no_line(job: ScheduledJob) -> None:
+    name = '/schlüssel "a"\\b\n\0\udc80'
+    escaped = '/schlüssel "a"\\b\\n\\x00\\udc80'
+    statistics = {"rotation": {"web": {name: key("failed", SOON)}}, "failed_keys": {"web": [name]}}
+    assert run(job, 2, **statistics) == {("web", escaped): SOON}
+    assert job.read("keys") == f"web {escaped}"
+
+
+def test_the_hook_starts_however_many_keys_fail(job: ScheduledJob) -> None:
+    run(job, 2, failed_keys={"web": [f"/{number}" + "\U0001f511" * 400 for number in range(150)]})
+    assert job.read("keys").splitlines()[100:] == ["and 50 more"]
+    assert job.read("log/job/job.log").count("FAILED") == 150
+
+
+def test_a_masked_expiry_time_is_logged(job: ScheduledJob) -> None:
+    assert run(job, 0, rotation={"web": {"/a": key("unchanged", None, is_masked=True)}}) == {}
+    assert "1 expiry time(s) cannot be exported" in job.read("log/job/job.log")
+
+
+@pytest.mark.parametrize("content", ["[", '{"web": {"/a": "x"}}'])
+def test_damaged_expiry_times_are_replaced(job: ScheduledJob, content: str) -> None:
+    (job.folder / "state/job/expiry.json").write_text(content)
+    assert run(job, 2, rotation={"mail": {"/a": key("failed", SOON)}}) == {("mail", "/a"): SOON}
+    assert "ignoring the expiry times" in job.read("log/job/job.log")
