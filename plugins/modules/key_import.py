@@ -28,8 +28,10 @@ options:
     required: true
   list:
     description:
-      - A CSV file on the host with the columns C(file), C(owner) and C(password). The path may be relative to O(path).
-      - If the owner is empty, the email address or UPN in the key's certificate is used, in lower case.
+      - A CSV file on the host with the columns C(file), C(password) and optionally C(owner). The path may be relative
+        to O(path).
+      - Without an owner, the email address or UPN in the key's certificate is used, in lower case. So is the address in
+        C(Name <address>). A key whose owner is a placeholder, such as C(#N/A), is reported and not archived.
     type: path
     required: true
   report:

@@ -273,17 +273,111 @@ def test_a_keystore_keeps_alias_and_trusted_certificates(estate, java):
     with pytest.raises(OptionError):
         estate.provision({**item, "usage": "key_agreement", "regenerate": "never"})
     keytool("-genseckey", "-alias", "secret", "-keyalg", "AES", "-keysize", "256", "-keystore", path)
-    with pytest.raises(KeyUnreadable):
+    with pytest.raises(KeyUnreadable, match="secret keys"):
         estate.plan(item)
 
 
-def test_a_new_keystore(estate):
-    path = str(estate.host.folder / "app.p12")
+@pytest.mark.parametrize(("name", "kind"), [("app.p12", "PKCS12"), ("app.jks", "JKS")])
+def test_a_new_keystore(estate, name, kind):
+    path = str(estate.host.folder / name)
     item = estate.item("app", key=path, certificate=path)
     with pytest.raises(OptionError):
         estate.provision(item)
     assert [estate.provision({**item, "passphrase": PASSWORD})["changed"] for dummy in range(2)] == [True, False]
-    assert "chain length: 2" in keytool("-list", "-v", "-alias", "app", "-keystore", path)
+    assert "chain length: 2" in keytool("-list", "-v", "-alias", "app", "-keystore", path, "-storetype", kind)
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "remedy"),
+    [
+        ("app.JKS", {"certificate": None}, "same path as certificate"),
+        ("app.p12", {"certificate": None}, "same path as certificate"),
+        (".keystore", {"usage": "key_agreement"}, "PEM file"),
+        ("app.jceks", {}, "end the name in .p12"),
+    ],
+)
+def test_no_pem_file_is_created_under_a_keystores_name(estate, name, options, remedy):
+    path = estate.host.folder / name
+    item = estate.item("app", key=str(path), certificate=str(path), passphrase=PASSWORD)
+    with pytest.raises(OptionError, match=remedy):
+        estate.provision({**item, **options})
+    assert not path.exists()
+
+
+def test_a_pem_file_under_a_keystores_name_stays_pem(estate):
+    path = estate.host.folder / "app.jks"
+    os.rename(estate.plant("www", *TLS)["key"], path)
+    item = estate.item("www", key=str(path), certificate=str(path), regenerate="never")
+    estate.provision(item)
+    estate.rotate(item)
+    assert is_pair(path)
+
+
+def export_keystore(estate, *options, password=PASSWORD):
+    """Write a keystore with openssl, and return its item."""
+    files = estate.plant("www", *TLS)
+    path = estate.host.folder / "app.jks"
+    sources = ("-inkey", files["key"], "-in", files["certificate"])
+    openssl("pkcs12", "-export", *sources, "-passout", f"pass:{password}", "-out", path, *options)
+    os.remove(files["key"])
+    return estate.item("www", key=str(path), certificate=str(path), passphrase=password or None)
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [
+        (("-nokeys",), "no private key"),
+        (("-keypbe", "camellia-256-cbc"), "the cipher 1.2.392.200011.61.1.1.1.4, which is unsupported"),
+        (("-macalg", "md5"), "MAC algorithm 1.2.840.113549.2.5"),
+    ],
+)
+def test_what_is_unsupported_in_a_keystore_is_named(estate, options, cause):
+    with pytest.raises(KeyUnreadable, match=cause):
+        estate.provision(export_keystore(estate, *options))
+
+
+def test_a_keystore_without_a_password_needs_one(estate):
+    with pytest.raises(WrongPassphrase, match="If it has none"):
+        estate.provision(export_keystore(estate, password=""))
+
+
+def test_a_password_that_java_refuses_stops_a_rotation_before_it_begins(estate):
+    item = export_keystore(estate, password="mot de passe à moi")
+    estate.provision(item)
+    (row,) = estate.plan(item)
+    (row,) = estate.plan(item, key_ids=[row["key_id"]])
+    assert "ASCII" in row["problem"]
+
+
+def test_a_password_that_java_refuses_orders_no_certificate(estate):
+    item = export_keystore(estate, "-nocerts", password="mot de passe à moi")
+    estate.host.run("private_key", keys=key_options([{**item, "regenerate": "never"}], "private_key"))
+    estate.host.run("csr", keys=key_options([item], "csr"))
+    with pytest.raises(OptionError, match="ASCII"):
+        estate.host.run(
+            "key_certificate", check_mode=True, keys=by_issuer([item], estate.issuer, True)[0]["certificates"]
+        )
+
+
+def test_a_certificate_that_a_keystore_has_twice_does_not_outlive_its_key(estate):
+    item = export_keystore(estate, "-certfile", estate.host.folder / "www.pem")
+    estate.provision(item)
+    estate.rotate(item)
+    certificates = openssl("pkcs12", "-in", item["key"], "-nokeys", "-passin", f"pass:{PASSWORD}")
+    assert certificates.count(b"BEGIN CERTIFICATE") == 2, "the new certificate and the CA's"
+
+
+def test_a_jks_keystore_works_after_the_conversion_that_the_error_names(estate):
+    path = estate.host.folder / "app.jks"
+    names = ("-dname", "CN=www", "-ext", "EKU=serverAuth", "-keypass", PASSWORD)
+    keytool("-genkeypair", "-keyalg", "EC", *names, "-keystore", path, "-storetype", "JKS")
+    item = estate.item("www", key=str(path), certificate=str(path), passphrase=PASSWORD)
+    with pytest.raises(KeyUnreadable, match="JKS or JCEKS") as caught:
+        estate.provision(item)
+    command = str(caught.value).partition("keytool ")[2].split()
+    keytool(*(word.replace("FILE", str(path)) for word in command), "-srcstorepass", PASSWORD)
+    os.rename(f"{path}.p12", path)
+    estate.provision(item)
 
 
 def test_rotation_dir_is_checked_before_anything_changes(estate, tmp_path):

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Parse the list of an import: a CSV file with the columns file, owner and password, as spreadsheets save it.
+"""Parse the list of an import: CSV with the columns file, password and optionally owner, as spreadsheets save it.
 
 Any cell may be a password, even in another column. Messages therefore give line numbers and never quote the list.
 """
@@ -20,6 +20,7 @@ from typing import TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
+_REQUIRED_COLUMNS = frozenset(("file", "password"))
 _COLUMNS = ("file", "owner", "password")
 _DELIMITERS = ",;\t|"
 _MAX_BYTES = 64 * 1024 * 1024
@@ -79,12 +80,18 @@ def read(path: str) -> tuple[list[Row], list[str]]:
 
     try:
         text, warnings = _decode_text(existing.content)
-        rows = list(_parse_rows(text))
+        lines = io.StringIO(text.rstrip("\x1a"), newline="")
+        header_line, column_names, dialect = _find_header(lines)
+        rows = list(_parse_rows(lines, header_line, column_names, dialect))
     except OptionError as error:
         raise OptionError(f"list: {path}: {error}") from None
     if not rows:
         raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
 
+    if "owner" not in column_names and set(column_names) - {*_COLUMNS, ""}:
+        warnings.append(
+            "it has no column owner, so the certificates name the owners; if another column has them, rename it owner"
+        )
     if existing.mode & 0o004:
         warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
     return rows, [f"list: {path}: {warning}" for warning in warnings]
@@ -122,23 +129,21 @@ def _detect_encoding(content: bytes) -> str | None:
     return "utf-16-be" if zeros_at_even_offsets > zeros_at_odd_offsets else "utf-16-le"
 
 
-def _parse_rows(text: str) -> Iterator[Row]:
+def _parse_rows(lines: Iterator[str], header_line: int, column_names: list[str], dialect: _Dialect) -> Iterator[Row]:
     """Yield the CSV rows below the header, skipping empty rows and repetitions of the header."""
-    lines = io.StringIO(text.rstrip("\x1a"), newline="")
-    header_line, column_names, dialect = _find_header(lines)
-    column_index = {column: column_names.index(column) for column in _COLUMNS}
-
     reader = csv.reader(lines, strict=True, **dialect)
     line = header_line + 1
     try:
         for cells in reader:
             if any(cell.strip() for cell in cells[len(column_names) :]):
-                raise OptionError(f"line {line} has more cells than the header; put quotes around its password")
+                raise OptionError(
+                    f"line {line} has more cells than the header; put quotes around its owner and password"
+                )
 
-            padded_cells = cells + [""] * len(column_names)
-            file = padded_cells[column_index["file"]]
-            owner = padded_cells[column_index["owner"]]
-            password = padded_cells[column_index["password"]]
+            cells_by_column = dict(zip(column_names, cells))
+            file = cells_by_column.get("file", "")
+            owner = cells_by_column.get("owner", "")
+            password = cells_by_column.get("password", "")
             is_empty = not (file + owner + password).strip()
             if not is_empty and _normalize_column_names(cells) != column_names:
                 yield Row(line, _clean_cell(file), _clean_cell(owner).replace("\xa0", " "), password)
@@ -154,7 +159,7 @@ def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
     for number, line in enumerate(islice(lines, _MAX_HEADER_LINE), start=1):
         for delimiter in _DELIMITERS:
             column_names = _normalize_column_names(line.split(delimiter))
-            if not set(_COLUMNS).issubset(column_names):
+            if not _REQUIRED_COLUMNS.issubset(column_names):
                 continue
             if any(column_names.count(column) > 1 for column in _COLUMNS):
                 raise OptionError(f"the header in line {number} has file, owner or password twice; rename one")
@@ -162,10 +167,13 @@ def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
             # Parse the line again as CSV, because a quoted name may contain the delimiter.
             cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
             column_names = _normalize_column_names(cells)
-            if set(_COLUMNS).issubset(column_names):
+            if _REQUIRED_COLUMNS.issubset(column_names):
                 dialect = _Dialect(delimiter=delimiter, skipinitialspace=f"{delimiter} " in line)
                 return number, column_names, dialect
-    raise OptionError("it has no header with the columns file, owner and password; add this line: file,owner,password")
+    raise OptionError(
+        "it has no header with the columns file and password; add a first line that names its columns, such as "
+        "file,password or file,owner,password"
+    )
 
 
 def _normalize_column_names(cells: list[str]) -> list[str]:

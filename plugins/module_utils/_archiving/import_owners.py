@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
@@ -19,6 +20,13 @@ _OTHER_NAME = 0xA0
 _RFC822_NAME = 0x81
 _EMPTY_SEQUENCE = b"\x30\x00"
 
+#: What spreadsheets and databases write for a missing value. Errors such as #N/A and #REF! are translated (#NV,
+#: #BEZUG!), so they are recognized by their form, which leaves #ops and #4711 as names.
+_PLACEHOLDER = re.compile(r"#[^a-z]*[^a-z0-9]|Err:[0-9]+|(?i:n/a|unknown)|NULL|null|None|NaN|0|[-\u2013\u2014?#.]+")
+#: The address in ``Name <address>``.
+_BRACKETED_ADDRESS = re.compile(r"<[^<>@]+@[^<>@]+>")
+_WORD_SEPARATOR = re.compile(r'[\s<>()",;:]')
+
 
 def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
     """Return an imported key's owner from the CSV list, or else the e-mail address or UPN in its certificates.
@@ -27,9 +35,9 @@ def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[Certific
         owners_by_line: The owner, or an empty string, in each line of the list whose file contains the key.
 
     Raises:
-        OptionError: The key has no owner, several owners, or one with an invalid name.
+        OptionError: The key has no owner, several owners, or one with an invalid name or a placeholder.
     """
-    owners = set(owners_by_line.values()) - {""}
+    owners = {_parse_owner(cell, line) for line, cell in owners_by_line.items() if cell}
     if len(owners) > 1:
         lines = ", ".join(str(line) for line, owner in owners_by_line.items() if owner)
         raise OptionError(f"the lines {lines} of the list give this key different owners; give it one")
@@ -49,6 +57,26 @@ def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[Certific
     except FormatError as error:
         raise OptionError(f"{error}; correct it in the list") from error
     return owner
+
+
+def _parse_owner(cell: str, line: int) -> str:
+    """Return the owner in a cell of the list: the address of ``Name <address>`` in lower case, or else the whole cell.
+
+    A placeholder is refused: all its keys would belong to one owner, and be recovered together.
+    """
+    if _PLACEHOLDER.fullmatch(cell):
+        raise OptionError(
+            f"the owner in line {line} of the list is a spreadsheet error or a placeholder, such as #N/A; enter the "
+            "owner, or empty the cell to use the certificate's address"
+        )
+    if not _BRACKETED_ADDRESS.search(cell):
+        return cell
+
+    words = _WORD_SEPARATOR.split(cell.lower())
+    addresses = {word.strip("'") for word in words if "@" in word[1:-1]}
+    if len(addresses) != 1:
+        raise OptionError(f"the owner in line {line} of the list must have exactly one address; write Name <address>")
+    return addresses.pop()
 
 
 def _find_email_or_upn(certificate: CertificateFacts) -> str | None:

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 
@@ -77,6 +78,8 @@ class Bundle:
             return matches[0]
         if not self.keys:
             raise KeyUnreadable("the PKCS#12 file holds no private key, only certificates")
+        if not reference.is_pkcs12(path):
+            raise KeyUnreadable("the PKCS#12 file holds several private keys; to select one, end its name in .p12")
 
         problem = f"{len(matches)} of them match {name!r}" if name else "one must be selected"
         references = [f"{path}#{self._choose_selector(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]

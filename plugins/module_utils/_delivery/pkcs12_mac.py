@@ -109,7 +109,7 @@ def verify(mac_data: der.Element, content: bytes, password: str) -> Mac:
 def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     """Parse an RFC 7292 MacData; return its parameters, and lazily the MAC key for each encoding of the password."""
     if oid not in _HASHES:
-        raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
+        raise FormatError(f"its MAC algorithm {oid} is unsupported; re-export it with openssl pkcs12 -macalg sha256")
     iterations = fields[2].integer() if len(fields) == 3 else 1
     mac = Mac(HMAC, _HASHES[oid], iterations)
     _check_iteration_count(iterations)
@@ -151,7 +151,9 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
 def _check_iteration_count(iterations: int) -> None:
     """Raise FormatError unless the MAC's iteration count is between 1 and a million."""
     if not 1 <= iterations <= MAX_ITERATIONS:
-        raise FormatError("the PKCS#12 file's MAC asks for an unreasonable number of iterations")
+        raise FormatError(
+            f"its MAC asks for an unreasonable number of iterations (limit: {MAX_ITERATIONS}); re-export it"
+        )
 
 
 def _encode_mac_data(algorithm: bytes, value: bytes, salt: bytes, iterations: int) -> bytes:

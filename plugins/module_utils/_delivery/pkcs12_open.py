@@ -158,11 +158,8 @@ def _verify_and_decrypt(data: bytes, password: str) -> DecryptedFile:
         except WrongPassphrase as error:
             if mac is None:
                 raise
-            unique_names = dict.fromkeys(scheme.name for scheme in schemes)
-            names = ", ".join(unique_names)
             raise FormatError(
-                f"the password is correct, but this host does not support all of its ciphers ({names}); re-export it "
-                "with openssl pkcs12"
+                f"the password is correct, but a part {contents.failure}; re-export it with one password and AES"
             ) from error
     return DecryptedFile(contents, tuple(schemes), mac, is_key_rewritten)
 

@@ -66,13 +66,18 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
         KeyUnreadable: The keystore is damaged, or could not be rewritten without loss.
     """
     if not passphrase:
-        raise WrongPassphrase("it is a PKCS#12 keystore; give its password as passphrase")
+        raise WrongPassphrase(
+            "it is a PKCS#12 keystore; give its password as passphrase. If it has none, re-export it with one"
+        )
     decrypted = pkcs12_open.decrypt(content, passphrase)
     contents = decrypted.contents
-    if len(contents.keys) != 1 or contents.other_bags or pkcs12.read(content).other_bags:
+    if not contents.keys:
+        raise KeyUnreadable("the keystore holds no private key, like a truststore; give another path as key")
+    if len(contents.keys) > 1 or contents.other_bags or pkcs12.read(content).other_bags:
+        entries = "several private keys" if len(contents.keys) > 1 else "secret keys or CRLs"
         raise KeyUnreadable(
-            "a keystore is supported if it holds one private key and otherwise only certificates; copy the key's "
-            "entry to a keystore of its own with keytool -importkeystore -srcalias"
+            f"the keystore holds {entries}, which is unsupported; copy the key's entry to a keystore of its own with "
+            "keytool -importkeystore -srcalias"
         )
 
     key = key_file.load(contents.keys[0])
@@ -81,7 +86,7 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
     if decrypted.is_key_rewritten or (
         others and pkcs12.read(content, passphrase).undecrypted_count
     ):  # cryptography drops aliases
-        raise KeyUnreadable("its RC2 or RC4 encryption hides its entries; rewrite it with keytool -importkeystore")
+        raise KeyUnreadable("its RC2, RC4 or DES encryption hides its entries; rewrite it with keytool -importkeystore")
 
     if decrypted.mac and decrypted.mac.hash == "sha1":
         profile = "legacy"
@@ -97,12 +102,11 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
 def _extract_chain(
     key: PrivateKey, bags: list[_CertificateBag]
 ) -> tuple[tuple[bytes, ...], tuple[_CertificateBag, ...]]:
-    """Remove the key's certificate and its chain from ``bags``; return that chain, and the remaining bags."""
+    """Return the key's certificate with its chain, and the bags that are trusted or hold another certificate."""
     untrusted = [bag for bag in bags if _TRUSTED not in bag[1]]
     matches = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
     chain: list[bytes] = []
     while matches:
-        bags.remove(matches[0])
         untrusted.remove(matches[0])
         certificate, _attributes = matches[0]
         chain.append(certificate)
@@ -111,7 +115,8 @@ def _extract_chain(
         if subject == issuer:
             break
         matches = [bag for bag in untrusted if _read_subject_and_issuer(bag[0])[0] == issuer]
-    return tuple(chain), tuple(bags)
+    others = [bag for bag in bags if _TRUSTED in bag[1] or bag[0] not in chain]
+    return tuple(chain), tuple(others)
 
 
 def _read_subject_and_issuer(der: bytes) -> tuple[x509.Name, x509.Name]:

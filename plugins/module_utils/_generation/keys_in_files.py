@@ -40,7 +40,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     choose_next_protection,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -48,6 +47,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _MAX_KEY_FILE_SIZE = 256 * 1024
+#: Java opens PKCS#12 as the type JKS too.
+_KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -262,9 +263,11 @@ def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | N
     return None
 
 
-def _is_new_keystore(spec: KeySpec) -> bool:
-    """Return whether a new key would be written to a PKCS#12 file."""
-    return spec.is_bundle and reference.is_pkcs12(spec.path)
+def _is_keystore(decision: PlannedAction) -> bool:
+    """Return whether the key file is PKCS#12: an existing one by its content, a new one by its name."""
+    if decision.existing:
+        return decision.existing.facts.container == "pkcs12"
+    return decision.action == "create" and decision.spec.path.lower().endswith(_KEYSTORE_SUFFIXES)
 
 
 def _must_hold_only_key(decision: PlannedAction) -> bool:
@@ -294,9 +297,9 @@ def _check_keystore(decision: PlannedAction) -> None:
     too, unless the option ``certificate`` also names the keystore. A new keystore needs a password that Java accepts.
     """
     spec = decision.spec
-    existing = decision.existing
-    is_keystore = existing.facts.container == "pkcs12" if existing else _is_new_keystore(spec)
-    if not is_keystore:
+    if decision.action == "create" and spec.path.lower().endswith((".jceks", ".bks", ".bcfks")):
+        raise OptionError(f"{spec.key}: this type of keystore is unsupported; use PKCS#12, and end the name in .p12")
+    if not _is_keystore(decision):
         return
 
     if spec.usage in NONSIGNING:
@@ -308,6 +311,8 @@ def _check_keystore(decision: PlannedAction) -> None:
         remedy = _offer_rotation(decision)
         raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed. {remedy}")
     if decision.action == "create":
+        if not spec.is_bundle:
+            raise OptionError(f"{spec.key}: a keystore holds its certificate; give the same path as certificate")
         key_bundles.import_keystores().check_password(spec.passphrase)
 
 
@@ -315,8 +320,9 @@ def _offer_rotation(decision: PlannedAction) -> str:
     return offer("The playbook rotate replaces its key", "replace_key", key_id=decision.required_key.facts.key_id)
 
 
-def _serialize_key_file(key: PrivateKey, spec: KeySpec) -> bytes:
-    if not _is_new_keystore(spec):
+def _serialize_key_file(key: PrivateKey, decision: PlannedAction) -> bytes:
+    spec = decision.spec
+    if not _is_keystore(decision):
         return key_file.serialize(key, spec.passphrase)
     keystores = key_bundles.import_keystores()
     alias = os.path.splitext(os.path.basename(spec.path))[0]
@@ -342,7 +348,7 @@ def _generate_keys(decisions: Sequence[PlannedAction]) -> list[_GeneratedKey]:
     specs = [decision.spec for decision in decisions]
     keys = generate([(spec.new_algorithm, spec.usage) for spec in specs])
     has_passphrases = any(spec.passphrase for spec in specs)
-    contents = _map_all(lambda pair: _serialize_key_file(*pair), list(zip(keys, specs)), has_passphrases)
+    contents = _map_all(lambda pair: _serialize_key_file(*pair), list(zip(keys, decisions)), has_passphrases)
 
     new_keys = []
     for decision, key, content in zip(decisions, keys, contents):

@@ -31,7 +31,8 @@ _TEXT_CAUSES = (
     (rb"(?i)\A\s*(?:<!doctype html|<html)", "it is a web page; download the file itself"),
     (
         rb"\A(?:\xfe\xed\xfe\xed|\xce\xce\xce\xce)",
-        "it is a Java keystore; convert it to PKCS#12 with keytool -importkeystore -deststoretype PKCS12",
+        "it is a JKS or JCEKS keystore, which is unsupported; convert it with keytool -importkeystore -srckeystore "
+        "FILE -destkeystore FILE.p12 -deststoretype PKCS12",
     ),
     (
         rb"(?s)\ASQLite format 3\0.*nss(?:Private|Public)",

@@ -64,6 +64,8 @@ def _check_key_file(item: KeyItem, key_id: str) -> None:
     _check_writable(path)
     try:
         _check_access(item, file)
+        if key_bundles.is_keystore(file.content):
+            key_bundles.import_keystores().check_password(item["passphrase"])
     except (FileError, OptionError) as error:
         raise type(error)(f"{path}: {error}") from error
     _check_names(item, "key", path, key_id)

@@ -197,9 +197,12 @@ def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | Non
     try:
         safe_files.check_target(path)
         existing = safe_files.read_existing(path)  # refuses a symbolic link, as the installation does
-        if existing and key_bundles.is_requested(item) and not key_bundles.is_keystore(existing.content):
+        if existing and key_bundles.is_requested(item):
             with path_in_errors(path):
-                key_bundles.replace_contents(existing.content, existing.content, [], item["passphrase"])
+                if key_bundles.is_keystore(existing.content):
+                    key_bundles.import_keystores().check_password(item["passphrase"])
+                else:
+                    key_bundles.replace_contents(existing.content, existing.content, [], item["passphrase"])
         installed_certificates.check_writable(state_dir)
     except KeyopsError as error:
         return _describe_error(error)

@@ -50,6 +50,7 @@ class Contents:
         key_attribute_sets: The DER attribute SET of every key bag, even if its key was not decrypted.
         undecrypted_sizes: The size in bytes of each SafeContents that was not decrypted; 0 if unknown.
         other_bags: The number of other bags, such as secret keys or CRLs.
+        failure: Why the passphrase did not decrypt a part.
     """
 
     keys: tuple[bytes, ...] = field(default=(), repr=False)
@@ -61,6 +62,7 @@ class Contents:
     key_attribute_sets: tuple[bytes, ...] = ()
     undecrypted_sizes: tuple[int, ...] = ()
     other_bags: int = 0
+    failure: str = "is protected by a certificate"
 
 
 def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[], bool] = lambda: True) -> Contents:
@@ -91,6 +93,7 @@ def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[],
         tuple(reader.key_attribute_sets),
         tuple(reader.undecrypted_sizes),
         reader.other_bags,
+        reader.failure,
     )
 
 
@@ -128,6 +131,7 @@ class _Reader:
         self.undecrypted_sizes: list[int] = []
         self.undecrypted_count = 0
         self.other_bags = 0
+        self.failure = Contents.failure
 
     def read_content_info(self, part: der.Element) -> None:
         """Collect the bags in one ContentInfo of the AuthenticatedSafe."""
@@ -177,11 +181,21 @@ class _Reader:
             self.algorithms.append(fields[0].whole)
 
         if self._passphrase is not None and self._has_time_left():
-            with contextlib.suppress(FormatError, WrongPassphrase, ValueError, TypeError, LookupError):
+            try:
                 decrypted = decrypt(encrypted, self._passphrase)
                 return der.read_first(decrypted).expect(der.SEQUENCE).whole
+            except (FormatError, WrongPassphrase, ValueError, TypeError, LookupError) as error:
+                self.failure = _explain_failure(error)
         self.undecrypted_count += 1
         return None
+
+
+def _explain_failure(error: Exception) -> str:
+    if isinstance(error, pbes2.UnknownScheme):
+        return f"is encrypted with {error}, which is unsupported"
+    if isinstance(error.__cause__, ImportError):
+        return "requires pycryptodomex"
+    return f"has another password, or more than {_MAX_ITERATIONS} iterations"
 
 
 def _read_content(element: der.Element) -> tuple[str, der.Element]:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_list
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_list, import_owners
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
 TEXT = 'file,owner,password\na.pfx,Jörg,"s3cret,;""€"\nb.pfx,,007\n'
@@ -52,11 +52,60 @@ def test_a_no_break_space_makes_no_other_owner(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    ("text", "warns"),
+    [
+        ("file,password\na.pfx,s3cret\n", False),
+        ("Password;File;\ns3cret;a.pfx;\n", False),
+        ("file,user,password\na.pfx,anna,s3cret\n", True),
+    ],
+)
+def test_the_owner_column_is_optional(tmp_path: Path, text: str, warns: bool) -> None:
+    path = tmp_path / "list.csv"
+    path.write_text(text)
+    path.chmod(0o600)
+    rows, warnings = import_list.read(str(path))
+    assert rows == [import_list.Row(2, "a.pfx", "", "s3cret")]
+    assert ["no column owner" in warning for warning in warnings] == [True] * warns
+
+
+@pytest.mark.parametrize(
+    "cell",
+    [
+        "Anna O'Berg <O'Berg@Example.com>",
+        '"Berg, Anna" <o\'berg@example.com>;',
+        "<o'berg@example.com>",
+        "Anna @ Sales < o'berg@example.com > (left in 2019)",
+        "'o'berg@example.com' <mailto:o'berg@example.com>",
+    ],
+)
+def test_a_name_with_an_address_stands_for_the_address(cell: str) -> None:
+    assert import_owners.choose_owner({2: cell, 3: "o'berg@example.com", 4: ""}, []) == "o'berg@example.com"
+
+
+@pytest.mark.parametrize("cell", ["#ops", "#4711", "Nan", "Null", "007", "Anna <Sales>", "ANNA@example.com", "李"])
+def test_other_owners_are_kept_as_written(cell: str) -> None:
+    assert import_owners.choose_owner({2: cell}, []) == cell
+
+
+@pytest.mark.parametrize(
+    "cell",
+    [
+        *("#N/A", "#REF!", "#NAME?", "#DIV/0!", "#NV", "#ЗНАЧ!", "#####", "Err:502", "N/A", "NULL", "0", "-", "?"),
+        *("Anna <anna@example.com>; Ben <ben@example.com>", "anna@example.com, Ben <ben@example.com>"),
+    ],
+)
+def test_a_cell_without_one_owner_is_reported_by_its_line(cell: str) -> None:
+    with pytest.raises(OptionError, match="the owner in line 3 "):
+        import_owners.choose_owner({2: "anna", 3: cell}, [])
+
+
+@pytest.mark.parametrize(
     "content",
     [
         b"",
         b"a.pfx,anna,s3cret\n",
-        b"file,user,password\na.pfx,anna,s3cret\n",
+        b"file,owner\na.pfx,s3cret\n",
+        b"file,password\na.pfx,anna,s3cret\n",
         b"file,owner,password\n",
         b"file,owner,password,password\na.pfx,anna,s3cret,s3cret\n",
         b"file,owner,password\na.pfx,anna,s3cret,s3cret\n",

@@ -192,6 +192,14 @@ def test_owners(office: Office) -> None:
     assert office.run()["counts"]["new"] == 1 and office.owners()[keys[3].key_id] == "anna@example.com"
 
 
+def test_a_spreadsheet_error_owns_no_key_and_blocks_no_other(office: Office) -> None:
+    office.add("a.pfx", owner="#N/A")
+    key = office.add("b.pfx", owner="Berg, Ben <Ben@example.com>")
+    assert office.run()["failed"]
+    assert office.column("state", "owner") == [("failed", ""), ("archived", "ben@example.com")]
+    assert office.owners() == {key.key_id: "ben@example.com"}
+
+
 def test_what_cannot_be_imported_blocks_nothing_else(office: Office) -> None:
     directory, good = office.archive.directory, office.add("good.pfx")
     (directory / "cut.pfx").write_bytes((directory / "good.pfx").read_bytes()[:900])

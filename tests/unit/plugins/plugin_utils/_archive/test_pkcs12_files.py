@@ -150,6 +150,25 @@ def test_several_keys_in_one_file_are_told_apart(scene: story.Scene) -> None:
     assert [(row["state"], row["key_id"]) for row in result["results"]] == [("archived", key_id) for key_id in key_ids]
 
 
+def test_several_keys_under_another_name_get_no_selector_that_would_fail(scene: story.Scene) -> None:
+    host = scene.machine("office")
+    path = host.folder / "all.jks"
+    several(path, ["a", "b"])
+    with pytest.raises(KeyUnreadable, match=r"end its name in \.p12"):
+        archive(scene, host, [{"key": str(path), "passphrase": "secret"}])
+
+
+def test_a_key_with_a_password_of_its_own_is_named(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Java's API writes such files."""
+    host = scene.machine("office")
+    path = host.folder / "a.p12"
+    encrypt = pkcs12_write.encrypt
+    monkeypatch.setattr(pkcs12_write, "encrypt", lambda content, _password, profile: encrypt(content, "other", profile))
+    several(path, ["a"])
+    with pytest.raises(KeyUnreadable, match="a part has another password"):
+        archive(scene, host, [{"key": str(path), "passphrase": "secret"}])
+
+
 def test_a_key_may_be_in_two_files(scene: story.Scene) -> None:
     """A renewed certificate comes in a file of its own, with the same key."""
     host = scene.machine("office")
