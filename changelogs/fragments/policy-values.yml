@@ -1,3 +1,4 @@
+---
 minor_changes:
   - policy - values are read as in other options, such as ``RSA-3072``, ``key-transport``, ``2 years`` and a single item for a list.
   - policy - ``name`` can be any line of text.

@@ -76,8 +76,8 @@ options:
           - Absolute path of the key's certificate, which need not exist yet. A key file from another program is left
             unchanged if this certificate is consistent with O(keys[].usage).
           - If it is the same as O(keys[].key), the key is stored in a combined PEM file or a PKCS#12 keystore. A new
-            file is a keystore if its name ends in C(.p12), C(.pfx), C(.pkcs12), C(.jks) or C(.keystore), and such a
-            name requires the same path here. A keystore holds a single signing or authentication key.
+            file is a keystore if its name ends in C(.p12), C(.pfx), C(.pkcs12), C(.jks) or C(.keystore). A
+            keystore holds a single signing or authentication key.
         type: path
       certificates:
         description:

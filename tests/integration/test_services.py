@@ -287,20 +287,22 @@ def test_a_new_keystore(estate, name, kind):
     assert "chain length: 2" in keytool("-list", "-v", "-alias", "app", "-keystore", path, "-storetype", kind)
 
 
-@pytest.mark.parametrize(
-    ("name", "options", "remedy"),
-    [
-        ("app.JKS", {"certificate": None}, "same path as certificate"),
-        ("app.p12", {"certificate": None}, "same path as certificate"),
-        (".keystore", {"usage": "key_agreement"}, "PEM file"),
-        ("app.jceks", {}, "end the name in .p12"),
-    ],
-)
-def test_no_pem_file_is_created_under_a_keystores_name(estate, name, options, remedy):
+@pytest.mark.parametrize(("name", "is_combined"), [("app.JKS", False), ("app.p12", False), ("app.jceks", True)])
+def test_a_new_pem_file_under_a_keystores_name_gets_a_warning(estate, name, is_combined):
     path = estate.host.folder / name
+    item = {"key": str(path), "usage": "authentication", "algorithm": "ec-p256"}
+    if is_combined:
+        item["certificate"] = str(path)
+    (warning,) = estate.host.run("private_key", keys=[item])["warnings"]
+    assert "the new file is PEM, which Java cannot open" in warning
+    assert b"BEGIN PRIVATE KEY" in path.read_bytes()
+
+
+def test_a_decryption_key_is_not_created_in_a_keystore(estate):
+    path = estate.host.folder / ".keystore"
     item = estate.item("app", key=str(path), certificate=str(path), passphrase=PASSWORD)
-    with pytest.raises(OptionError, match=remedy):
-        estate.provision({**item, **options})
+    with pytest.raises(OptionError, match="PEM file"):
+        estate.provision({**item, "usage": "key_agreement"})
     assert not path.exists()
 
 

@@ -49,6 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 _MAX_KEY_FILE_SIZE = 256 * 1024
 #: Java opens PKCS#12 as the type JKS too.
 _KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
+_UNSUPPORTED_SUFFIXES = (".jceks", ".bks", ".bcfks")
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -61,6 +62,7 @@ class FileStorage:
         """Prepare to manage key files; with ``read_only``, no temporary files are removed."""
         self._state_dir = state_dir
         self._read_only = read_only
+        self.warnings: list[str] = []
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the temporary files of killed runs, and return the existing key, or None, at each desired path.
@@ -132,6 +134,11 @@ class FileStorage:
         """
         spec = decision.spec
         _check_keystore(decision)
+        if _is_created_as(decision, _KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(decision):
+            self.warnings.append(
+                f"{spec.key}: the new file is PEM, which Java cannot open. For a PKCS#12 keystore, end the name in "
+                ".p12 or .jks, give the same path as certificate, and remove this file"
+            )
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
@@ -267,7 +274,11 @@ def _is_keystore(decision: PlannedAction) -> bool:
     """Return whether the key file is PKCS#12: an existing one by its content, a new one by its name."""
     if decision.existing:
         return decision.existing.facts.container == "pkcs12"
-    return decision.action == "create" and decision.spec.path.lower().endswith(_KEYSTORE_SUFFIXES)
+    return decision.spec.is_bundle and _is_created_as(decision, _KEYSTORE_SUFFIXES)
+
+
+def _is_created_as(decision: PlannedAction, suffixes: tuple[str, ...]) -> bool:
+    return decision.action == "create" and decision.spec.path.lower().endswith(suffixes)
 
 
 def _must_hold_only_key(decision: PlannedAction) -> bool:
@@ -297,8 +308,6 @@ def _check_keystore(decision: PlannedAction) -> None:
     too, unless the option ``certificate`` also names the keystore. A new keystore needs a password that Java accepts.
     """
     spec = decision.spec
-    if decision.action == "create" and spec.path.lower().endswith((".jceks", ".bks", ".bcfks")):
-        raise OptionError(f"{spec.key}: this type of keystore is unsupported; use PKCS#12, and end the name in .p12")
     if not _is_keystore(decision):
         return
 
@@ -311,8 +320,6 @@ def _check_keystore(decision: PlannedAction) -> None:
         remedy = _offer_rotation(decision)
         raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed. {remedy}")
     if decision.action == "create":
-        if not spec.is_bundle:
-            raise OptionError(f"{spec.key}: a keystore holds its certificate; give the same path as certificate")
         key_bundles.import_keystores().check_password(spec.passphrase)
 
 

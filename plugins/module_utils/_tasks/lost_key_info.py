@@ -51,7 +51,9 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
         "state_dir": params["state_dir"],
         "keys": [
             {
-                **item,
+                "key": item["key"],
+                "passphrase": item["passphrase"],
+                "pin": item["pin"],
                 "usage": None,
                 "certificate": None,
                 "certificates": [],

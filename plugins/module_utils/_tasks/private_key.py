@@ -202,8 +202,8 @@ class _KeyStorages:
         return cast(KeyStorage, self._tokens)
 
     def list_warnings(self) -> list[str]:
-        """Return the warnings about keys on tokens."""
-        return list(self._tokens.warnings) if self._tokens else []
+        """Return the warnings about new key files, and about keys on tokens."""
+        return [*self._files.warnings, *(self._tokens.warnings if self._tokens else ())]
 
     def find_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Return the existing key, or None, for each requested key."""
