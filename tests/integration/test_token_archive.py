@@ -405,7 +405,7 @@ def test_the_private_numbers_are_not_in_the_memory_of_the_module(scene, host):
         "state_dir": str(host.machine.folder / "state"),
     }
     for item in params["keys"]:
-        item.update(accept_declared_usage=False, place=None)
+        item.update(accept_declared_usage=False, place=None, key_owner=None)
     challenges = {
         canonical.hash_bytes(der): possession.generate_challenge(der, canonical.hash_bytes(der))[0] for der in public
     }
