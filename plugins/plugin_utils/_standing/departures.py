@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Store the operators' reports that a key owner has left or has returned. The latest report is in effect.
+
+An owner who has left gets no keys, certificates or deliveries. Their archives are not affected. A damaged report counts
+as a departure, so damage never leads to a certificate.
+"""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Iterable
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+LEFT = "left"
+RETURNED = "returned"
+#: The prefix of the notes that mark the keys of such owners; each is named by its key ID.
+KEYS_PREFIX = "freezes/departed/"
+_STATE_FORMAT = "keyops-owner-state/1"
+_KEY_FORMAT = "keyops-departed-key/1"
+
+
+def normalize(owner: str) -> str:
+    """Return a name or address in the form in which departures compare it, so that no spelling is overlooked."""
+    return unicodedata.normalize("NFC", owner).strip().lower()
+
+
+def read_states(vault: Vault, owners: Iterable[str]) -> dict[str, str]:
+    """Return ``left`` or ``returned`` by normalized name, for those of the owners that have a report."""
+    reports = numbered.read_last(vault, _build_state_path, {normalize(owner) for owner in owners})
+    states = {}
+    for owner, content in reports.items():
+        report = notes.load(content, _STATE_FORMAT, ("key_owner", "state", "reason"))
+        states[owner] = RETURNED if report and report["state"] == RETURNED else LEFT
+    return states
+
+
+def find_owners(vault: Vault | None, owners: Iterable[str]) -> frozenset[str]:
+    """Return the normalized names of those owners who have left; none without a vault."""
+    names = list(owners)
+    if vault is None or not names:
+        return frozenset()
+    return frozenset(owner for owner, state in read_states(vault, names).items() if state == LEFT)
+
+
+def add_state(vault: Vault, owner: str, state: str, reason: str) -> None:
+    """Record that an owner has left or has returned."""
+    name = normalize(owner)
+    content = notes.dump(_STATE_FORMAT, key_owner=name, state=state, reason=reason)
+    numbered.add(vault, _build_state_path, {name: lambda _number: content})
+
+
+def add_keys(vault: Vault, owner: str, key_ids: Iterable[str]) -> None:
+    """Mark keys as those of an owner who has left, unless they are marked already."""
+    key_ids_by_path = {KEYS_PREFIX + key_id: key_id for key_id in key_ids}
+    objects = {}
+    for path in key_ids_by_path.keys() - vault.exists(key_ids_by_path):
+        objects[path] = notes.dump(_KEY_FORMAT, key_id=key_ids_by_path[path], key_owner=normalize(owner))
+    vault.create(objects)
+
+
+def find_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
+    """Return the IDs of the given keys whose owners have left and have not returned; none without a vault."""
+    if vault is None:
+        return frozenset()
+    note_paths = [KEYS_PREFIX + key_id for key_id in key_ids]
+    marks = list(notes.read(vault, note_paths, _KEY_FORMAT, ("key_id", "key_owner")))
+    departed = find_owners(vault, (mark["key_owner"] for mark in marks))
+    return frozenset(mark["key_id"] for mark in marks if mark["key_owner"] in departed)
+
+
+def _build_state_path(owner: str, number: int) -> str:
+    digest = canonical.hash_bytes(owner.encode("utf-8", "surrogatepass"))
+    return f"freezes/owner/{digest}/{number}"
