@@ -6,6 +6,7 @@
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is permanent: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
+# When a person leaves, name keyops_departed_owner instead; keyops_returned reverses that (docs/how-to/employee-leaves.md).
 - name: Require localhost within the limit, and a host to search
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
@@ -27,7 +28,8 @@
         that:
           - keyops_reason is defined
           - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
-        fail_msg: Set keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host.
+            or keyops_departed_owner is defined
+        fail_msg: Set keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host; or keyops_departed_owner.
         quiet: true
 
     - name: Ban
@@ -40,14 +42,14 @@
         __keyops_named_keys: "{{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined else keyops_compromised_keys | default([]) }}"
         __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
       vars:
-        __keyops_name: "compromise-{{ ([keyops_reason, __keyops_compromise.key_ids] | to_json | hash('sha256'))[:8] }}.txt"
+        __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
 
     - name: Revoke before the keys are replaced
       ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
-        __keyops_revocation_reason: keyCompromise
+        __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
       when: keyops_revoke_first | default(false) | bool
 
 - name: Find the copies
@@ -105,7 +107,7 @@
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
-        __keyops_revocation_reason: keyCompromise
+        __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
 
     - name: Write the report
       ansible.builtin.import_tasks: tasks/compromise_step.yml

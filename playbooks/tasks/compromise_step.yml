@@ -13,6 +13,8 @@
          if keyops_compromised_certificate is defined and __keyops_reads_file | bool else omit }}
     host: "{{ keyops_compromised_host | default(omit) }}"
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
+    departed_owner: "{{ keyops_departed_owner | default(omit) }}"
+    returned: "{{ keyops_returned | default(omit) }}"
     spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit) }}"
     fleet: "{{ __keyops_fleet }}"

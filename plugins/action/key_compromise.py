@@ -6,8 +6,18 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_compromise import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    evaluate,
+    iterate_host_variables,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
 
@@ -15,6 +25,23 @@ class ActionModule(LifecycleAction):
     """Ban compromised keys and report the remaining steps."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
     vault_required = True
     _requires_connection = False
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        if task.params["departed_owner"] is None:
+            return run(task)
+        return run(task, self._read_owned_items(task))
+
+    def _read_owned_items(self, task: ControllerTask[Options]) -> list[declared_owners.OwnedItem]:
+        """Return the items of all hosts' ``keyops_keys``, or raise OptionError if any cannot be evaluated."""
+        owned = []
+        for host, variables, _own in iterate_host_variables(task.hosts, self._variables):
+            if not variables.get("keyops_keys"):
+                continue
+            items = evaluate(self._templar, variables, "keyops_keys")
+            if not isinstance(items, list):
+                remedy = offer(f"Run provision with --check --limit {host} to see why, and correct it", "correct")
+                raise OptionError(f"keyops_keys of {host} cannot be evaluated, so its owners are unknown. {remedy}")
+            owned += declared_owners.read(host, items, evaluate(self._templar, variables, "keyops_key_owner"))
+        return owned

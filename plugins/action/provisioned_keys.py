@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
@@ -19,14 +21,20 @@ class ActionModule(LifecycleAction):
     """Generate, archive and certify the keys of a host in one task."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
     vault_guard = VaultGuard
     presumes_vault = True
+
+    #: The option ``keys``, which validation replaces with one list for each module.
+    _declared: list[object]
 
     def _may_create_vault(self) -> bool:
         """Allow creating a missing vault only if there are keys to generate or archive, as the single modules do."""
         return bool(self._user_options.get("generate") or self._user_options.get("archive"))
 
     def _validate_options(self) -> dict[str, Any]:
+        self._declared = self._user_options.get("keys") or []
         self._user_options = declared_keys.expand(self._user_options, self._warn)
         return super()._validate_options()
+
+    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        return run(task, self._declared)

@@ -253,6 +253,10 @@ class BannedRefused(Refusal):
     """The key was reported as compromised. It can still be recovered, but is never used again."""
 
 
+class OwnerRefused(Refusal):
+    """The key's owner has left, so it gets no certificate and is not replaced."""
+
+
 class HostRefused(Refusal):
     """The host was reported as compromised or retired, or created its recovery request before it was rebuilt."""
 

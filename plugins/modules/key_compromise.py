@@ -15,7 +15,7 @@ description:
   - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban
     cannot be undone.
   - The playbook C(compromise) calls this module, replaces the keys, and revokes their certificates.
-  - A vault server requires the duty C(migrator).
+  - A vault server requires the duty C(migrator); for O(departed_owner), C(archiver) suffices.
 options:
   key_ids:
     description: IDs of the compromised keys. An ID that is found neither in the vault nor by a search is not banned.
@@ -36,6 +36,18 @@ options:
     description: Whether O(host) has been rebuilt and is back in service.
     type: bool
     default: false
+  departed_owner:
+    description:
+      - The key owner or email address of a person who has left, instead of stolen keys. Case is ignored.
+      - Their certificates are returned for revocation, and they get no more keys, certificates or deliveries. No key is
+        banned, and their archives remain.
+    type: str
+    version_added: 1.1.0
+  returned:
+    description: Whether O(departed_owner) has returned, and may get keys again.
+    type: bool
+    default: false
+    version_added: 1.1.0
   spared:
     description: Keys that O(host) claimed to have but did not. Every claimed key must be listed here or in O(key_ids).
     type: list
@@ -111,6 +123,12 @@ to_revoke:
   returned: success
   type: list
   elements: str
+revocation_reason:
+  description: The reason with which to revoke them.
+  returned: success
+  type: str
+  sample: keyCompromise
+  version_added: 1.1.0
 left:
   description: The remaining manual steps.
   returned: success
@@ -138,6 +156,8 @@ ARGUMENT_SPEC = {
     "certificate": {"type": "path"},
     "host": {"type": "str"},
     "rebuilt": {"type": "bool", "default": False},
+    "departed_owner": {"type": "str"},
+    "returned": {"type": "bool", "default": False},
     "spared": {"type": "list", "elements": "str", "default": []},
     "fleet": {"type": "list", "elements": "str", "default": []},
     "found": {"type": "dict"},

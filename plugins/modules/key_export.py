@@ -198,6 +198,13 @@ options:
   key_owner:
     description: The person or service that the keys belong to. Required for O(exports[].password_to.vault).
     type: str
+  key_owners:
+    description:
+      - Maps the paths of keys to their owners, where these differ from O(key_owner). One export has one owner.
+      - With a vault, the exports for an owner who has left are skipped with a warning.
+    type: dict
+    default: {}
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -256,12 +263,22 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+withheld:
+  description: The O(exports[].dest) of the exports that were skipped, because their owners have left.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 results:
-  description: One item per item of O(exports), in the same order.
+  description: One item per item of O(exports) that is not in RV(withheld), in the same order.
   returned: success
   type: list
   elements: dict
   contains:
+    key_owner:
+      description: The owner of its keys, or an empty string.
+      type: str
+      version_added: 1.1.0
     dest:
       description: The file, or the URI of the key on the token.
       type: str
@@ -392,6 +409,7 @@ ARGUMENT_SPEC = {
         },
     },
     "key_owner": {"type": "str", "no_log": False},
+    "key_owners": {"type": "dict", "default": {}, "no_log": False},
 }
 
 

@@ -75,6 +75,7 @@ SUBJECTS = [
     "_policy",
     "_certificates",
     "_archive",
+    "_owners",
     "_approvals",
     "_membership",
     "_retention",

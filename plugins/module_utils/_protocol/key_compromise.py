@@ -17,6 +17,8 @@ class Options(IncidentOptions):
     certificate: str | None
     host: str | None
     rebuilt: bool
+    departed_owner: str | None
+    returned: bool
     spared: list[str]
     fleet: list[str]
     #: By host, the result of private_key_info, not yet validated.

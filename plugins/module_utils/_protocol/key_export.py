@@ -67,6 +67,7 @@ class Options(PolicyOptions, StateDirOptions):
 
     exports: list[ExportItem]
     key_owner: str | None
+    key_owners: dict[str, str]
 
 
 class ExportRequest(TypedDict):

@@ -106,7 +106,7 @@ class DeclaredKey(TypedDict, total=False):
     key_owner: Annotated[
         str,
         Option(
-            "The person or service for whom the key is archived, instead of `keyops_key_owner`.",
+            "The person or service that the key belongs to, instead of `keyops_key_owner`.",
             ["key_archive", "lost_key_info"],
         ),
     ]

@@ -14,7 +14,7 @@ proof freezes an archive. An attacker therefore cannot block the recovery of ano
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PossessionNotProven
@@ -23,9 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 VERSION = "keyops-signing-key/1"
+_PAGE_SIZE = 1000
 _FIELDS = {
     "key_id": str,
     "usage": str,
@@ -124,6 +126,26 @@ def find_location(vault: Vault, key_id: str) -> str:
     if not entries or not _has_valid_proof(key_id, entries[key_id]):
         return ""
     return str(canonical.loads(entries[key_id])["place"])
+
+
+def iterate_proven(vault: Vault) -> Iterator[SigningKey]:
+    """Yield every entry with a valid proof of possession."""
+    entry_paths = (path for path in paging.walk_paths(vault, "signing/") if path.count("/") == 1)
+    for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
+        key_id = _get_key_id(path)
+        if not _has_valid_proof(key_id, content):
+            continue
+        entry = canonical.loads(content)
+        yield SigningKey(
+            key_id=key_id,
+            usage=entry["usage"],
+            algorithm=entry["algorithm"],
+            host=entry["host"],
+            place=entry["place"],
+            created=entry["created"],
+            public_key=canonical.decode_base64(entry["public_key"]),
+            proof=canonical.decode_base64(entry["proof"]),
+        )
 
 
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:

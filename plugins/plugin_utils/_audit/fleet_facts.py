@@ -230,6 +230,7 @@ class ObservedVault:
         unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
             has no post-quantum layer at all.
         banned: The IDs of the keys that were reported as compromised.
+        departed: The IDs of the keys whose owners have left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
     """
 
@@ -247,6 +248,7 @@ class ObservedVault:
     events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None
     banned: frozenset[str] = frozenset()
+    departed: frozenset[str] = frozenset()
     replacements: frozenset[str] = frozenset()
 
 

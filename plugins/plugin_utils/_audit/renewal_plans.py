@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts i
     VaultFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import KeyPlan, NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str}
@@ -128,6 +129,8 @@ class Planner:
 
     def advise_on_certificate(self, key: ObservedKey, usage: str | None, installed: InstalledCertificate | None) -> str:
         """Return the remedy for an overdue or expired certificate; ``installed`` is the one that the item names."""
+        if self._vault and key.key_id in self._vault.departed:
+            return _explain_departure(key)
         if not _is_rotatable(key):
             return _RENEW_BY_PROVISIONING if key.on_token else _RENEW_MANUALLY
 
@@ -146,6 +149,8 @@ class Planner:
         if not kept_files.is_in_use(key) or not _is_rotatable(key):
             return ""
 
+        if self._vault and key.key_id in self._vault.departed:
+            return _explain_departure(key)
         options = self._build_options(key)
         key_options = replace(options, certificate=None, can_certify=False)  # so that only the key's own reasons count
         criteria = self.get_criteria(key.host)
@@ -242,6 +247,10 @@ class Planner:
             using_hosts=tuple(sorted(using_hosts - {key.host})),
             former_hosts=tuple(sorted(former_hosts - {key.host})),
         )
+
+
+def _explain_departure(key: ObservedKey) -> str:
+    return f"Its owner has left, so it is not renewed. {declared_owners.offer_removal(key.path)}."
 
 
 def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -88,6 +89,8 @@ def read_vault(
     log_findings, alarms = _evaluate_log(log, set(known_problems))
 
     ban_paths = _list_paths_if_allowed(vault, paths.ban(""), findings)
+    departed_paths = _list_paths_if_allowed(vault, departures.KEYS_PREFIX, [])  # it needs the same right as the bans
+    departed = departures.find_keys(vault, (path.rpartition("/")[2] for path in departed_paths))
     replacement_paths = _list_paths_if_allowed(vault, paths.REPLACED_KEYS, findings)
     findings += log_findings
     unlayered = _find_keys_without_post_quantum_layer(vault, revisions_by_key)
@@ -106,6 +109,7 @@ def read_vault(
         events=tuple(event for event in log.events if event.action in activity.ACTIONS),
         unlayered=unlayered,
         banned=frozenset(path.rpartition("/")[2] for path in ban_paths),
+        departed=departed,
         replacements=replacement_paths,
     )
 

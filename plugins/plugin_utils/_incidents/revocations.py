@@ -102,7 +102,11 @@ def read_certificates(
         if key_id in survey.keys:
             for record in survey.keys[key_id].key.revisions:
                 candidates.update(record.certificates)
+    return [certificate for certificate in parse_unexpired(candidates) if certificate.key_id in key_ids]
 
+
+def parse_unexpired(candidates: Iterable[bytes]) -> list[Certificate]:
+    """Return those of the DER certificates that are well-formed and have not expired."""
     certificates = []
     now = times.format_time(times.now())
     for der in sorted(candidates):
@@ -113,7 +117,7 @@ def read_certificates(
             continue  # no client would accept it either
         not_after = description["not_after"]
         has_expired = not_after and not_after < now
-        if facts.key_id in key_ids and not has_expired:
+        if not has_expired:
             certificates.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, description))
     return certificates
 
@@ -188,6 +192,15 @@ def _add_noted(status: RevocationStatus, certificate: Certificate, outcome: Mapp
         )
     else:
         status.done.append(certificate.summary)
+
+
+def list_event_keys(certificates: Iterable[Certificate], status: RevocationStatus) -> list[tuple[str, str]]:
+    """Return the key ID and the detail with which each new revocation is logged."""
+    event_keys = []
+    for certificate in certificates:
+        if certificate.digest in status.newly_revoked:
+            event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
+    return event_keys
 
 
 def record(vault: Vault, certificates: Iterable[Certificate], status: RevocationStatus) -> None:

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import decl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.declared_keys import Warn
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 
 #: By module, the argument spec with its option ``keys``.
 _SPECS: dict[str, ArgumentSpec] = {
@@ -44,6 +45,7 @@ class RotationItems:
     Attributes:
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
         served: By key reference, the items of key_services for those with services, copies or notify tasks.
+        owned: The owners of the keys in ``rotated``.
     """
 
     def __init__(self, params: Options, host: str, warn: Warn) -> None:
@@ -66,6 +68,7 @@ class RotationItems:
         if len(self.rotated) != len(rotated):
             raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
         self._declared = {item["key"]: item for item in keys if item.get("key") in self.rotated}
+        self.owned = declared_owners.read(host, self._declared.values(), params["key_owner"])
 
     def _convert(self, keys: list[DeclaredKey], module: str, issuer: object = None) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""

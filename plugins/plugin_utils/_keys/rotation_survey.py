@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
+    OwnerRefused,
     RotationRefused,
     VaultForbidden,
 )
@@ -29,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_calls import build_step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
@@ -38,6 +40,8 @@ def survey(state: RotationState, peers: Peers) -> None:
     if state.list_open():
         host_states.require_in_service(state.vault, state.host)
         _look_after_issuers(state)
+        if not state.criteria.compromised:
+            _stop_departed(state)  # before the inspection, because the owner may have taken their card
         _attach_inspections(state)
     undeclared = _attach_undeclared(state)
     state.inspect(state.list_open())
@@ -63,7 +67,22 @@ def survey(state: RotationState, peers: Peers) -> None:
             _exclude(state, key)
         elif _was_renewed_by_tasks(state, state.planned[key]):
             state.mark_replaced(key, "renewed")
+    if state.criteria.compromised:
+        _stop_departed(state)
     _check_service_files(state)
+
+
+def _stop_departed(state: RotationState) -> None:
+    """Stop the keys of owners who have left. That is a failure if a key was named or stolen, or has services."""
+    open_keys = set(state.list_open())
+    items = [item for item in state.items.owned if item.location in open_keys]
+    for item, person in declared_owners.find_departed(state.vault, items).items():
+        message = declared_owners.explain_departure(item, person)
+        if state.params["only"] or state.criteria.compromised or item.has_services:
+            state.progress.fail(item.location, OwnerRefused(message))
+        else:
+            state.warnings.append(message)
+        _exclude(state, item.location)
 
 
 def _look_after_issuers(state: RotationState) -> None:
@@ -90,7 +109,7 @@ def _attach_inspections(state: RotationState) -> None:
     """Have the run's first call also report on the services and on delivered keys."""
     if not state.progress.is_first:
         return
-    served = list(state.items.served.values())
+    served = [item for key, item in state.items.served.items() if not state.progress.of(key).is_stopped]
     if served:
         step = build_step("key_services", key_services.UPDATE.name, served, predict=True)
         state.calls.attach("services", step, is_stable=True)

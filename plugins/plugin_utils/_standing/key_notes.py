@@ -135,11 +135,22 @@ def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None =
     """Return the stored certificates of these keys, and all certificates that were ever observed on ``host``."""
     note_paths = _find_paths(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
     certificates = []
-    for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
-        certificate = _decode_certificate(note["host"], note["certificate"])
-        if certificate and (certificate.key_id in key_ids or certificate.host == host):
+    for certificate in _read_certificate_notes(vault, note_paths):
+        if certificate.key_id in key_ids or certificate.host == host:
             certificates.append(certificate)
     return certificates
+
+
+def iterate_certificates(vault: Vault) -> Iterator[KnownCertificate]:
+    """Yield every stored certificate, once for each host on which it was observed."""
+    return _read_certificate_notes(vault, paging.walk_paths(vault, paths.KNOWN_CERTIFICATES))
+
+
+def _read_certificate_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator[KnownCertificate]:
+    for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
+        certificate = _decode_certificate(note["host"], note["certificate"])
+        if certificate:
+            yield certificate
 
 
 def build_replacement_path(key_id: str, host: str) -> str:
@@ -227,9 +238,8 @@ def read_revoked_certificates(vault: Vault) -> list[bytes]:
     all_paths = paging.walk_paths(vault, paths.KNOWN_CERTIFICATES)
     note_paths = (path for path in all_paths if path[-_KEY_DIGITS:] in digest_parts)
     certificates = set()
-    for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
-        certificate = _decode_certificate(note["host"], note["certificate"])
-        if certificate and canonical.hash_bytes(certificate.der) in digests:
+    for certificate in _read_certificate_notes(vault, note_paths):
+        if canonical.hash_bytes(certificate.der) in digests:
             certificates.add(certificate.der)
     return sorted(certificates)
 

@@ -62,6 +62,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 #: The members that are an ErrorRow or None.
@@ -111,6 +112,7 @@ def run(
 
     plans = [_plan_item(task, item, row, predicted_keys or {}) for item, row in zip(items, rows)]  # 2, 3
     plans = _exclude_banned_keys(task, plans)
+    plans = departed_certificates.refuse(task.vault, plans)
     plans = _exclude_shared_issued_paths(plans)
     plans = _check_issuers(task, plans)  # 3
 

@@ -11,13 +11,15 @@
 3. The certificates of these keys that the hosts' searches found are recorded, and the revocable ones are returned.
 4. Revocations are recorded, and the report is written.
 
+With ``departed_owner``, _incidents/departure.py takes the place of steps 1 to 3.
+
 The vault has all the state, so every call can be repeated. In check mode, new objects go to a copy in memory.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -38,23 +40,30 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     host_keys,
     revocations,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced."""
+def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ()) -> TaskResult:
+    """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced.
+
+    ``owned`` has the inventory's items, which only a departure needs.
+    """
     params = task.params
     _check_options(params)
     event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
+    if params["departed_owner"]:
+        return _run_departure(task, params["departed_owner"], owned)
     survey = read_survey(task.vault, params["recovery_groups"])
 
     given_certificates = _read_certificate(params["certificate"])
@@ -95,16 +104,41 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "affected_hosts": _list_affected_hosts(task, key_ids, searches),
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
+        "revocation_reason": "keyCompromise",
         "left": remaining_steps,
         "lines": lines,
+    }
+
+
+def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
+    """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
+    departure = Departure(task.vault, task.log, departures.normalize(owner), task.params, task.check_mode)
+    outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
+    remaining_steps = outcome.revoked.list_remaining_steps()
+    return {
+        "changed": outcome.changed,
+        "key_ids": [],
+        "recoverable": [],
+        "fleet": [],
+        "affected_hosts": [],
+        "to_revoke": outcome.revoked.to_revoke,
+        "to_confirm": outcome.revoked.to_confirm,
+        "revocation_reason": "cessationOfOperation",
+        "left": remaining_steps,
+        "lines": _finish_report(task, outcome.sections, remaining_steps),
     }
 
 
 def _check_options(params: protocol.Options) -> None:
     """Raise an error if the options name nothing as compromised, or the reason or the report's path is invalid."""
     check_reason(params["reason"])
-    if not (params["key_ids"] or params["certificate"] or params["host"]):
-        raise OptionError("specify what is compromised: key_ids, certificate or host")
+    is_theft = bool(params["key_ids"] or params["certificate"] or params["host"])
+    if not (is_theft or params["departed_owner"]):
+        raise OptionError("specify what is compromised: key_ids, certificate or host; or else departed_owner")
+    if is_theft and params["departed_owner"]:
+        raise OptionError("departed_owner: it excludes key_ids, certificate and host; report a theft in another run")
+    if params["returned"] and not params["departed_owner"]:
+        raise OptionError("returned: it requires departed_owner")
     if params["rebuilt"] and not params["host"]:
         raise OptionError("rebuilt: it requires host")
     if params["dest"]:
@@ -307,11 +341,7 @@ def _record_revocations(
         task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use
     )
     if status.newly_revoked:
-        event_keys = []
-        for certificate in certificates:
-            if certificate.digest in status.newly_revoked:
-                event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
-        _log_compromise(task, event_keys, params["reason"])
+        _log_compromise(task, revocations.list_event_keys(certificates, status), params["reason"])
         revocations.record(task.vault, certificates, status)
     return status
 
@@ -416,7 +446,6 @@ def _write_report(
     unreached = [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]
 
     sections: list[compromise_report.Section] = [
-        ("Reason", [task.params["reason"]]),
         ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
         (f"NOT banned: {host} used them, but the vault does not record them as its keys", undecided),
     ]
@@ -434,11 +463,19 @@ def _write_report(
         ("Not checked", list(compromise_report.list_unchecked(searches))),
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
-    if not check_mode:
+    return _finish_report(task, sections, remaining_steps)
+
+
+def _finish_report(
+    task: ControllerTask[protocol.Options], sections: list[compromise_report.Section], remaining_steps: list[str]
+) -> list[str]:
+    """Return the lines of a report. Except in check mode, add what is left to do, and write them to ``dest``."""
+    sections = [("Reason", [task.params["reason"]]), *sections]
+    if not task.check_mode:
         sections.append(("Left to do", remaining_steps or ["Nothing."]))
     lines = compromise_report.format_sections(sections)
 
-    if task.params["dest"] and not check_mode:
+    if task.params["dest"] and not task.check_mode:
         content = "".join(f"{line}\n" for line in lines).encode()
         safe_files.replace(safe_files.NewFile(os.path.abspath(task.params["dest"]), content))
     return lines

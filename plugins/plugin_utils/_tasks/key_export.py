@@ -16,6 +16,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -44,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     signing_register,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
 if TYPE_CHECKING:  # both are imported lazily below
@@ -60,10 +63,39 @@ _MAX_PATH_LENGTH = 4096
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
+    owners = export_owners.read(task.params)
     for item in task.params["exports"]:
         password_to = item["password_to"]
-        if password_to and password_to.get("vault") and (task.vault is None or not task.params["key_owner"]):
+        if password_to and password_to.get("vault") and (task.vault is None or not owners[item["dest"]]):
             raise OptionError("password_to.vault: it needs vault: and key_owner:")
+
+    withheld = export_owners.find_withheld(task.vault, owners)
+    if withheld:
+        params = task.params.copy()
+        params["exports"] = [item for item in params["exports"] if item["dest"] not in withheld]
+        task = replace(task, params=params, send=partial(task.send, exports=params["exports"]))
+    result = _export(task, owners)
+    result["withheld"] = list(withheld)
+    return add_warnings(result, list(withheld.values()))
+
+
+def _add_owners(
+    task: ControllerTask[protocol.Options],
+    reply: HostReply[protocol.ExportReply, protocol.Row],
+    owners: Mapping[str, str],
+) -> TaskResult:
+    """Return the host's result with each export's owner. Rows are matched by order, since the host completes URIs."""
+    rows = []
+    with explain_malformed_reply("its exports"):
+        for export, row in zip(task.params["exports"], reply.results):
+            if not isinstance(row, dict) or not isinstance(row.get("dest"), str):
+                raise FormatError("a row of results has no dest")
+            rows.append({**row, "key_owner": owners[export["dest"]]})
+    return {**reply.raw, "results": rows}
+
+
+def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -> TaskResult:
+    """Run the steps for the task's exports. ``owners`` is by destination."""
 
     kem_recipients = _read_post_quantum_recipients(task.params["exports"])
     rules = _read_export_rules(task)
@@ -75,7 +107,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         if rules:
             warnings = _check_export_allowed(task, rules, signing_usages)
         reply = task.call(protocol.EXPORT, request)
-        return add_warnings(reply.raw, warnings)
+        return add_warnings(_add_owners(task, reply, owners), warnings)
 
     if not task.check_mode:
         task.vault.require_writable()
@@ -83,10 +115,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         warnings = _check_export_allowed(task, rules, signing_usages)  # 1, 2
         reply = task.call(protocol.EXPORT, request)  # 3
 
-    result = add_warnings(reply.raw, warnings)
+    result = add_warnings(_add_owners(task, reply, owners), warnings)
     if not task.check_mode:
-        unrecorded = _read_unrecorded_exports(reply)
-        _record_exports(task, unrecorded, result, kem_recipients)  # 4
+        _record_exports(task, _read_unrecorded_exports(reply), result, kem_recipients)  # 4
     return result
 
 
@@ -202,9 +233,6 @@ def _read_unrecorded_exports(reply: HostReply[protocol.ExportReply, protocol.Row
     """
     with explain_malformed_reply("its exports"):
         canonical.check_fields(reply.relay, {"untold": list}, "the reply")
-        for row in reply.results:
-            if not isinstance(row, dict) or not isinstance(row.get("dest"), str):
-                raise FormatError("a row of results has no dest")
 
         for export in reply.relay["untold"]:
             canonical.check_fields(export, _UNRECORDED_EXPORT_FIELDS, "an export")
@@ -243,7 +271,32 @@ def _record_exports(
     """
     if not unrecorded:
         return
-    owner = task.params["key_owner"] or ""
+    owners = {row["dest"]: row["key_owner"] for row in result["results"]}
+    exports_by_owner: dict[str, list[protocol.UnrecordedExport]] = {}
+    for export in unrecorded:
+        owner = owners.get(export["dest"], task.params["key_owner"] or "")
+        exports_by_owner.setdefault(owner, []).append(export)
+    password_paths = {}
+    for owner, exports in exports_by_owner.items():
+        password_paths.update(_record_for_owner(task, owner, exports, kem_recipients))
+
+    unique_destinations = list(dict.fromkeys(export["dest"] for export in unrecorded))
+    task.call(protocol.CLOSE, protocol.CloseRequest(told=unique_destinations))
+
+    result["changed"] = True
+    rows: list[protocol.Row] = result["results"]
+    for row in rows:
+        if row["dest"] in password_paths:
+            row["password_object"] = password_paths[row["dest"]]
+
+
+def _record_for_owner(
+    task: ControllerTask[protocol.Options],
+    owner: str,
+    unrecorded: list[protocol.UnrecordedExport],
+    kem_recipients: Mapping[str, KemRecipient],
+) -> dict[str, str]:
+    """Log one owner's exports and store their passwords; return the passwords' vault paths by destination."""
     with_password = [export for export in unrecorded if export["message"]]
     if with_password and not owner:
         raise OptionError(
@@ -259,15 +312,7 @@ def _record_exports(
     if with_password:
         _deliver_passwords(task, owner, with_password, kem_recipients, detail)
 
-    unique_destinations = list(dict.fromkeys(export["dest"] for export in unrecorded))
-    task.call(protocol.CLOSE, protocol.CloseRequest(told=unique_destinations))
-
-    result["changed"] = True
-    password_paths = {export["dest"]: _build_password_path(owner, export) for export in with_password}
-    rows: list[protocol.Row] = result["results"]
-    for row in rows:
-        if row["dest"] in password_paths:
-            row["password_object"] = password_paths[row["dest"]]
+    return {export["dest"]: _build_password_path(owner, export) for export in with_password}
 
 
 def _deliver_passwords(

@@ -67,6 +67,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation i
     IsolatedResult,
     PassResult,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     csr,
@@ -82,13 +83,17 @@ _REPORTED_STEPS = ("generated", "archived", "requested", "certified")
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
 
-def run(task: _Task) -> TaskResult:
+def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the modules.
+
+    ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped.
 
     Raises:
         HostFailed: A step failed for a key or for all; the result includes everything that was done.
     """
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
+    owned = declared_owners.read(task.host, declared, task.params["key_owner"])
+    task = _skip_departed(task, owned)
     if task.params["archive"]:
         prepare_archiving(task)
     if task.expected is None:
@@ -105,10 +110,31 @@ def run(task: _Task) -> TaskResult:
         result["changed_keys"] = _list_changed_keys(result, task.check_mode)
         result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
+        _record_owners(task, owned, outcome)
 
     if result.get("failed"):
         raise HostFailed(result)
     return result
+
+
+def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _Task:
+    """Return the task without the keys of owners who have left, and warn of each."""
+    departed = declared_owners.find_departed(task.vault, owned)
+    for item, person in departed.items():
+        task.warn(declared_owners.explain_departure(item, person))
+    skipped = {item.location for item in departed}
+    params: Any = dict(task.params)
+    for option in KEYS_OPTION_BY_MODULE.values():
+        params[option] = [item for item in params[option] if item["key"] not in skipped]
+    return replace(task, params=params)
+
+
+def _record_owners(task: _Task, owned: Sequence[declared_owners.OwnedItem], outcome: PassResult) -> None:
+    if task.vault is None or task.check_mode or outcome.fatal:
+        return
+    rows = outcome.steps["generated"].get("results", ())
+    locations = {row["key_id"]: row["key"] for row in rows if row["key_id"]}
+    owner_notes.record(task.vault, task.host, locations, declared_owners.list_certified_owners(owned))
 
 
 def prepare_archiving(task: ControllerTask[RecoveryGroupOptions]) -> None:

@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_it
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import Progress
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     key_archive,
     key_rotation,
@@ -153,10 +154,24 @@ def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False)
         rotation_predictions.stop_failing_keys(state, modules)
     rotation_steps.discard(state, modules)  # 3
     rotation_preparation.prepare(state, modules)  # 4
+    _record_owners(state)
     rotation_steps.switch(state, modules)  # 5
     if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         _execute(state, modules)  # a key whose earlier rotation is now finished is due again
     rotation_steps.retire(state, modules)  # 6
+
+
+def _record_owners(state: RotationState) -> None:
+    """Note who owns each key that has a successor, and that successor, before it can be activated."""
+    if state.vault is None or state.check_mode:
+        return
+    locations = {}
+    for key, planned in state.planned.items():
+        row = planned.row
+        if row["key_id"] and row["next_key_id"]:
+            locations[row["key_id"]] = key
+            locations[row["next_key_id"]] = key + owner_notes.SUCCESSOR_SUFFIX
+    owner_notes.record(state.vault, state.host, locations, declared_owners.list_certified_owners(state.items.owned))
 
 
 def _leave(state: RotationState, keys: Iterable[str]) -> None:

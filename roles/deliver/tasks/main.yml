@@ -14,6 +14,7 @@
       keyops.lifecycle.key_export:
         exports: "{{ keyops_exports }}"
         key_owner: "{{ keyops_key_owner }}"
+        key_owners: "{{ keyops_keys | selectattr('key_owner', 'defined') | list | items2dict(value_name='key_owner') }}"
         vault: "{{ keyops_vault | default(omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
@@ -27,10 +28,10 @@
 
 - name: Write the certificates to the cards
   keyops.lifecycle.hsm_certificate:
-    keys: "{{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
+    keys: "{{ __keyops_sent_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_cards
-  when: keyops_exports | selectattr('format', 'defined') | selectattr('format', 'eq', 'token') | length > 0
+  when: __keyops_sent_exports | selectattr('format', 'defined') | selectattr('format', 'eq', 'token') | length > 0
 
 - name: Write a receipt for each card
   ansible.builtin.template:
@@ -44,7 +45,7 @@
 
 - name: Remove the delivered keys
   keyops.lifecycle.private_key:
-    keys: "{{ keyops_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, keyops_keys) }}"
+    keys: "{{ __keyops_sent_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, keyops_keys) }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ keyops_vault | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
@@ -52,7 +53,7 @@
   register: __keyops_cleared
   when:
     - keyops_remove_delivered | bool
-    - keyops_exports | length > 0
+    - __keyops_sent_exports | length > 0
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - compromise playbook, key_compromise - ``keyops_departed_owner`` revokes all certificates of a person who has left, prevents their renewal, and keeps
+    their archives. Run ``provision`` once after the upgrade, so that the vault knows the owners of signing keys.
+  - deliver role, key_export - receipts, events and stored passwords name the ``key_owner`` of each key's item (option ``key_owners``).

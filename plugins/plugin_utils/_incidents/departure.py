@@ -1,0 +1,144 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record that a key owner has left, and track the revocation of their certificates. No host is contacted.
+
+1. Nothing changes for a name that may be mistyped, or while a service or a CA depends on a key of the owner.
+2. The departure is recorded before any revocation, because a rotation would otherwise replace a revoked certificate.
+3. The revocations that the issuers have confirmed are recorded, and the other certificates are returned.
+
+The keys are not banned and their archives are not touched, so the owner's data can still be recovered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import owner_keys, revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+
+_ACTION = "departure"
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """What one call has done, with the sections of its report."""
+
+    changed: bool
+    sections: list[Section]
+    revoked: revocations.RevocationStatus = field(default_factory=revocations.RevocationStatus)
+
+
+@dataclass(frozen=True)
+class Departure:
+    """One owner's departure. ``owner`` is normalized, and in check mode ``vault`` is a copy in memory."""
+
+    vault: Vault
+    log: TaskLog
+    owner: str
+    options: IncidentOptions
+    check_mode: bool
+
+    def record(self, items: Sequence[OwnedItem], hosts: Collection[str]) -> Outcome:
+        """Record the departure and the reported revocations. ``items`` and ``hosts`` are the whole inventory's."""
+        known = KnownKeys(self.vault)
+        selected = owner_keys.select(known, items, self.owner)
+        has_left = bool(departures.find_owners(self.vault, [self.owner]))
+        if not has_left:  # 1
+            self._require_person(known, selected, hosts)
+            self._require_no_dependents(known, selected, items)
+        revoked = revocations.group_by_status(
+            self.vault, selected.certificates, self.options["revoked"], self.options["revoked_by_hand"]
+        )
+
+        if not has_left:  # 2
+            self._record_state(departures.LEFT, selected.key_ids)
+        departures.add_keys(self.vault, self.owner, selected.key_ids)
+        if revoked.newly_revoked and not self.check_mode:  # 3
+            self.log.write(_ACTION, "success", revocations.list_event_keys(selected.certificates, revoked))
+            revocations.record(self.vault, selected.certificates, revoked)
+
+        sections = self._list_sections(known, selected, items, revoked)
+        return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked)
+
+    def cancel(self) -> Outcome:
+        """Record that the owner has returned, or raise OptionError if they have never left."""
+        state = departures.read_states(self.vault, [self.owner]).get(self.owner)
+        if state is None:
+            raise OptionError(f"returned: {self.owner!r} has never left; {offer('correct the name', 'correct')}")
+        if state == departures.LEFT:
+            self._record_state(departures.RETURNED, ())
+        advice = "Revoked certificates stay revoked: rotate replaces the keys that are on hosts. Give others new names."
+        heading = "Would be recorded as returned" if self.check_mode else "Returned"
+        return Outcome(state == departures.LEFT, [(heading, [self.owner, advice])])
+
+    def _record_state(self, state: str, key_ids: Collection[str]) -> None:
+        reason = self.options["reason"]
+        if not self.check_mode:
+            keys = [(key_id, "its owner has left") for key_id in sorted(key_ids)]
+            self.log.write(_ACTION, "success", keys, f"{self.owner} has {state}: {reason}")
+        departures.add_state(self.vault, self.owner, state, reason)
+
+    def _require_person(self, known: KnownKeys, selected: OwnerKeys, hosts: Collection[str]) -> None:
+        """Raise OptionError if the name is unknown, or is a host's, which owns all its keys by default."""
+        all_hosts = {statement.host for statement in known.latest.values()}.union(hosts)
+        if self.owner in map(departures.normalize, all_hosts):
+            remedy = offer("Name a person's key_owner or email address, or use the playbook retire_host", "correct")
+            raise OptionError(f"departed_owner: {self.owner!r} is a host. {remedy}")
+        if self.owner not in selected.names:
+            problem = f"neither the inventory nor the vault has a key or a personal certificate of {self.owner!r}"
+            raise OptionError(f"departed_owner: {offer(problem, 'correct')}{suggest(self.owner, selected.names)}")
+
+    def _require_no_dependents(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> None:
+        """Raise OptionError if the departure would end the key of a declared service or CA."""
+        ending = {certificate.key_id for certificate in selected.certificates} - selected.still_certified
+        of_cas = {certificate.key_id for certificate in selected.certificates if certificate.description["ca"]}
+        blocking = []
+        for item in items:
+            current = known.list_keys_of(item)[-1:]
+            ends = self.owner in item.people or not ending.isdisjoint(current)
+            if (ends and item.has_services) or not of_cas.isdisjoint(current):
+                blocking.append(f"{item.host}:{item.location}")
+        if blocking:
+            remedy = (
+                "To keep such a key in use, give its item another key_owner, take the address out of its request, and "
+                "run provision. To revoke its certificate too, set state: absent in the item"
+            )
+            raise OptionError(
+                f"departed_owner: a service or CA depends on a key of {self.owner!r}, so nothing was changed: "
+                f"{escape_controls(', '.join(blocking))}. {offer(remedy, 'correct')}"
+            )
+
+    def _list_sections(
+        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], revoked: revocations.RevocationStatus
+    ) -> list[Section]:
+        own_items = [item for item in items if self.owner in item.people]
+        certified = {certificate.key_id for certificate in selected.certificates}
+        archived = (selected.key_ids | certified) & known.archived
+        uncertified = _describe_keys(known, selected.key_ids - certified)
+        uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
+        return [
+            ("Would be recorded as having left" if self.check_mode else "Has left", [self.owner]),
+            *revoked.list_sections(self.check_mode),
+            ("Not revoked, because it is a server's, a CA's or a team's", [one.summary for one in selected.mentions]),
+            ("No unexpired certificate is known; have any that exists revoked by its CA", uncertified),
+            ("Archives, which are left as they are", _describe_keys(known, archived)),
+            ("Items that are no longer provisioned or renewed", [f"{item.host}:{item.location}" for item in own_items]),
+        ]
+
+
+def _describe_keys(known: KnownKeys, key_ids: Collection[str]) -> list[str]:
+    statements = [known.latest[key_id] for key_id in key_ids]
+    return sorted(f"{statement.host}:{statement.location} (key {statement.key_id})" for statement in statements)

@@ -1,0 +1,134 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Select the keys and certificates of an owner who leaves, from the vault and the inventory.
+
+1. A key belongs to the owner that was named last, in an archive record or an owner note. Where a host has proven
+   possession of a key, other hosts' notes do not count, so no host can have another's certificate revoked.
+2. A key that has no owner but its host belongs to the owner of the item at its location.
+3. Whoever owns its key, a personal certificate for the owner's address is selected. That selects no other certificate
+   of the key, because a host can forge such a certificate for any public key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import Certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+class KnownKeys:
+    """All keys and certificates that the vault knows.
+
+    Attributes:
+        latest: By key ID, the statement of ownership that is in effect.
+        archived: The IDs of the keys with an archive record.
+        certificates: Every certificate in DER, including expired ones.
+    """
+
+    def __init__(self, vault: Vault) -> None:
+        """Read the vault, which has no index by owner. The duty archiver suffices."""
+        self.archived: set[str] = set()
+        self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
+        statements = self._read_proven(vault)
+        proven_ids = {key_id for key_id, _host in statements}
+        for note in owner_notes.read_all(vault):  # 1
+            if (note.key_id, note.host) in statements or note.key_id not in proven_ids:
+                statements[note.key_id, note.host] = note
+
+        self.latest: dict[str, Ownership] = {}
+        self._key_ids_by_location: dict[tuple[str, str], list[str]] = {}
+        for statement in sorted(statements.values(), key=lambda statement: (statement.created, statement.location)):
+            self.latest[statement.key_id] = statement
+            self._add_location(statement)
+
+    def _read_proven(self, vault: Vault) -> dict[tuple[str, str], Ownership]:
+        """Return, by key ID and host, what the signing register and the archive records say."""
+        statements = {}
+        for entry in signing_register.iterate_proven(vault):
+            statement = Ownership(entry.key_id, entry.host, entry.place, entry.host, entry.created)
+            statements[entry.key_id, entry.host] = statement
+        for record in records.iterate_all_valid(vault):
+            self.archived.add(record.key_id)
+            self.certificates.update(record.certificates)
+            statement = Ownership(record.key_id, record.host, record.place, record.key_owner, record.created)
+            earlier = statements.get((record.key_id, record.host))
+            if earlier and earlier.owner == statement.owner:  # new agents or certificates do not make it newer
+                statement = replace(statement, created=earlier.created)
+            statements[record.key_id, record.host] = statement
+        return statements
+
+    def _add_location(self, statement: Ownership) -> None:
+        """Add a successor to the keys at its location. Any other key replaces them: a station reuses its paths."""
+        location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
+        key_ids = self._key_ids_by_location.setdefault((statement.host, location), [])
+        if location == statement.location:
+            key_ids.clear()
+        key_ids.append(statement.key_id)
+
+    def list_keys_of(self, item: OwnedItem) -> list[str]:
+        """Return the IDs of the latest key at an item's location and of its successors, oldest first."""
+        return self._key_ids_by_location.get((item.host, item.location), [])
+
+
+@dataclass
+class OwnerKeys:
+    """What ends with a departure.
+
+    Attributes:
+        key_ids: The owner's keys.
+        certificates: The unexpired certificates to revoke.
+        mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.
+        still_certified: The IDs of the keys that have an unexpired certificate which is not to be revoked.
+        names: All owners and personal addresses that the vault and the inventory know, normalized.
+    """
+
+    key_ids: set[str] = field(default_factory=set)
+    certificates: list[Certificate] = field(default_factory=list)
+    mentions: list[Certificate] = field(default_factory=list)
+    still_certified: set[str] = field(default_factory=set)
+    names: set[str] = field(default_factory=set)
+
+
+def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str) -> OwnerKeys:
+    """Return the keys and certificates of an owner, whose name is normalized. ``items`` are the whole inventory's."""
+    selected = OwnerKeys()
+    for key_id, statement in known.latest.items():  # 1
+        name = departures.normalize(statement.owner)
+        selected.names.add(name)
+        if name == owner:
+            selected.key_ids.add(key_id)
+
+    for item in items:  # 2
+        selected.names |= item.people
+        if owner in item.people:
+            selected.key_ids.update(_list_unowned_keys(known, item))
+
+    for certificate in revocations.parse_unexpired(known.certificates):  # 3
+        names = certified_names.read_certificate(certificate.der)
+        ownership = known.latest.get(certificate.key_id)
+        people = names.list_people(ownership.owner if ownership else "")
+        selected.names |= people
+        if certificate.key_id in selected.key_ids or owner in people:
+            selected.certificates.append(certificate)
+            continue
+        selected.still_certified.add(certificate.key_id)
+        if owner in names.addresses:
+            selected.mentions.append(certificate)
+    return selected
+
+
+def _list_unowned_keys(known: KnownKeys, item: OwnedItem) -> Iterable[str]:
+    """Yield the keys at an item's location that the vault attributes to nobody but the host, or the item's owner."""
+    for key_id in known.list_keys_of(item):
+        if known.latest[key_id].owner in (item.host, item.owner):
+            yield key_id

@@ -1,0 +1,98 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide whom a certificate identifies, from the certificate itself or from the options of its CSR.
+
+An email address alone is not enough: the certificate of a server or a CA often names an administrator as its contact,
+and must outlive that person's departure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+_SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
+_EMAIL_PROTECTION = "1.3.6.1.5.5.7.3.4"
+
+
+@dataclass(frozen=True)
+class CertifiedNames:
+    """The normalized email addresses of a certificate, and whether they identify its holder rather than a contact."""
+
+    addresses: frozenset[str] = frozenset()
+    is_personal: bool = False
+
+    def list_people(self, key_owner: str) -> frozenset[str]:
+        """Return the addresses whose departure ends the certificate, given the owner of its key.
+
+        A team's certificate may also list its members. It is the team's alone if the team's address owns the key.
+        """
+        if not self.is_personal:
+            return frozenset()
+        owner = departures.normalize(key_owner)
+        return frozenset([owner]) if owner in self.addresses else self.addresses
+
+
+def read_certificate(der: bytes) -> CertifiedNames:
+    """Return the names in a certificate. A malformed one has none, because no client would accept it."""
+    try:
+        certificate = x509.load_der_x509_certificate(der)
+        addresses = certificate_addresses.read(certificate)
+        extensions = [extension.value for extension in certificate.extensions]
+    except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        return CertifiedNames()
+
+    purposes = []
+    alt_names = []
+    is_ca = False
+    for extension in extensions:
+        if isinstance(extension, x509.ExtendedKeyUsage):
+            purposes = [purpose.dotted_string for purpose in extension]
+        elif isinstance(extension, x509.SubjectAlternativeName):
+            alt_names = list(extension)
+        elif isinstance(extension, x509.BasicConstraints):
+            is_ca = extension.ca
+    # With neither extension, it may be an old certificate of a server that is named only in the subject.
+    may_name_host = not (alt_names or purposes)
+    may_name_host |= any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in alt_names)
+    return _classify(addresses, purposes, may_name_host, is_ca)
+
+
+def read_csr(content: csr_profiles.Content) -> CertifiedNames:
+    """Return the names in a CSR."""
+    return _read_names(content.subject, content.alt_names, content.purposes, content.certificate_authority)
+
+
+def read_csr_options(options: Mapping[str, Any], usage: str) -> CertifiedNames:
+    """Return the names that a CSR with these validated options would have, or raise OptionError."""
+    names = csr_profiles.parse_names({"subject": options["subject"], "subject_alt_name": options["subject_alt_name"]})
+    purposes = usages.list_extended_key_usages(usage, options["extended_key_usage"])
+    return _read_names(*names, purposes, is_ca=usage == "certificate_signing")
+
+
+def _read_names(
+    subject: x509.Name, alt_names: Collection[str], purposes: Collection[str], is_ca: bool
+) -> CertifiedNames:
+    addresses = [str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.OID_EMAIL_ADDRESS)]
+    addresses += [name.removeprefix("email:") for name in alt_names if name.startswith("email:")]
+    names_host = any(name.startswith(("DNS:", "IP:")) for name in alt_names)
+    return _classify(addresses, purposes, names_host, is_ca)
+
+
+def _classify(addresses: Collection[str], purposes: Collection[str], names_host: bool, is_ca: bool) -> CertifiedNames:
+    is_for_server = names_host or _SERVER_AUTH in purposes
+    is_personal = not is_ca and (_EMAIL_PROTECTION in purposes or not is_for_server)
+    return CertifiedNames(frozenset(map(departures.normalize, addresses)), is_personal)

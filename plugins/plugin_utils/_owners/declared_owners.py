@@ -1,0 +1,99 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find whom each item of ``keyops_keys`` belongs to, and which items belong to people who have left."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT, USAGES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_CSR_SPEC = {**SIGNING_CSR_CONTENT, "usage": {"type": "str", "choices": USAGES, "required": True}}
+_CERTIFICATE_OPTIONS = ("request", "certificate", "certificates")
+_SERVICE_OPTIONS = ("reload", "restart", "verify")
+
+
+@dataclass(frozen=True)
+class OwnedItem:
+    """An item whose key is to exist.
+
+    Attributes:
+        people: The normalized names whose departure ends the key: its owner, and those whom its CSR identifies.
+        is_certified: Whether it has or requests a certificate.
+        has_services: Whether it names services that use the key.
+    """
+
+    host: str
+    location: str
+    owner: str
+    people: frozenset[str]
+    is_certified: bool
+    has_services: bool
+
+
+def read(host: str, items: Iterable[object], default_owner: object) -> list[OwnedItem]:
+    """Return the owners of a host's items. Invalid options are ignored here; the modules that use them refuse them."""
+    owned = []
+    for item in items:
+        if not isinstance(item, Mapping) or str(item.get("state")).lower() == "absent":
+            continue
+        owner = str(item.get("key_owner") or default_owner or host)
+        people = set(_read_requested_names(item).list_people(owner))
+        if owner != host:
+            people.add(departures.normalize(owner))
+        is_certified = any(item.get(name) for name in _CERTIFICATE_OPTIONS)
+        has_services = any(item.get(name) for name in _SERVICE_OPTIONS)
+        owned.append(OwnedItem(host, str(item.get("key")), owner, frozenset(people), is_certified, has_services))
+    return owned
+
+
+def _read_requested_names(item: Mapping[str, Any]) -> certified_names.CertifiedNames:
+    request = item.get("request")
+    if not isinstance(request, Mapping):
+        return certified_names.CertifiedNames()
+    given = {name: value for name, value in {**item, **request}.items() if name in _CSR_SPEC}
+    if "@" not in str(given):  # most items have no address, and need not be validated twice
+        return certified_names.CertifiedNames()
+    try:
+        options, _warnings = validation.read(_CSR_SPEC, given)
+        return certified_names.read_csr_options(options, options["usage"])
+    except OptionError:  # key_certificate examines the CSR itself, if one can be written
+        return certified_names.CertifiedNames()
+
+
+def list_certified_owners(items: Iterable[OwnedItem]) -> dict[str, str]:
+    """Return, by location, the owner of each key that has or requests a certificate."""
+    return {item.location: item.owner for item in items if item.is_certified}
+
+
+def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[OwnedItem, str]:
+    """Return the items that belong to somebody who has left, each with that person's name."""
+    people: set[str] = set()
+    for item in items:
+        people |= item.people
+    departed = departures.find_owners(vault, people)
+    return {item: min(item.people & departed) for item in items if item.people & departed}
+
+
+def explain_departure(item: OwnedItem, person: str) -> str:
+    """Return the message for an item that gets no key and no certificate."""
+    problem = escape_controls(f"{item.host}: {item.location} is skipped, because {person} has left")
+    return f"{problem}. {offer_removal(item.location)}"
+
+
+def offer_removal(location: str) -> str:
+    """Return the remedy for a key whose owner has left."""
+    setting = offer("Set state: absent in its item", "set_option", key=location, option="state", value="absent")
+    removal = offer("run provision", "run", playbook="provision")
+    return f"{setting} and {removal}; the archive remains. If the key is not on the host, remove the item"

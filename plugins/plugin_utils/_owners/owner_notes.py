@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Note in the vault who owns each certified key, because the signing register does not say so.
+
+A departure can then find a signing key whose item has left the inventory. A key that belongs to its host, which is the
+default, needs no note until it has had another owner. The key ID is the host's claim: readers check who has proven it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Appended to a location for a key that a rotation has generated for it.
+SUCCESSOR_SUFFIX = ".next"
+_PREFIX = "signing/owner/"
+_FORMAT = "keyops-key-owner/1"
+_MEMBERS = ("key_id", "host", "key", "key_owner")
+#: The digits of the key ID and of the host's digest in a note's name, which ends with the note's number.
+_KEY_DIGITS = 24
+_HOST_DIGITS = 16
+
+
+@dataclass(frozen=True)
+class Ownership:
+    """A statement that a key at a location of a host belongs to an owner; ``created`` is its time."""
+
+    key_id: str
+    host: str
+    location: str
+    owner: str
+    created: str = ""
+
+
+def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mapping[str, str]) -> None:
+    """Note the owners that are new or have changed. ``locations`` is by key ID, and ``owners`` by location."""
+    current = {}
+    for key_id, location in locations.items():
+        owner = owners.get(location) or owners.get(location.removesuffix(SUCCESSOR_SUFFIX))
+        if owner:
+            current[key_id] = Ownership(key_id, host, location, owner)
+    if not current:
+        return
+
+    build_path = partial(_build_path, host)
+    latest = numbered.read_last(vault, build_path, current)
+    changes = {}
+    for key_id, ownership in current.items():
+        note = notes.load(latest.get(key_id, b""), _FORMAT, _MEMBERS)
+        known_owner = note["key_owner"] if note else host
+        if ownership.owner != known_owner:
+            changes[key_id] = partial(_encode, ownership)
+    numbered.add(vault, build_path, changes)
+
+
+def read_all(vault: Vault) -> Iterable[Ownership]:
+    """Return the latest note of each key on each host."""
+    latest = {}
+    for note in notes.read(vault, paging.walk_paths(vault, _PREFIX), _FORMAT, _MEMBERS):
+        ownership = Ownership(note["key_id"], note["host"], note["key"], note["key_owner"], note["created"])
+        latest[ownership.key_id, ownership.host] = ownership
+    return latest.values()
+
+
+def _encode(ownership: Ownership, _number: int) -> bytes:
+    return notes.dump(
+        _FORMAT, key_id=ownership.key_id, host=ownership.host, key=ownership.location, key_owner=ownership.owner
+    )
+
+
+def _build_path(host: str, key_id: str, number: int) -> str:
+    """Return a note's path. All notes have one prefix, because a vault server needs a request to list each prefix."""
+    return f"{_PREFIX}{key_id[:_KEY_DIGITS]}{notes.hash_host(host)[:_HOST_DIGITS]}{number:08}"
