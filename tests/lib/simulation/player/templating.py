@@ -194,7 +194,9 @@ _FILTERS = {
     "flatten": _flatten,
     "hash": lambda text, algorithm: hashlib.new(algorithm, text.encode()).hexdigest(),
     "intersect": lambda values, others: [value for value in _unique(values) if value in others],
-    "items2dict": lambda items, value_name="value": {item["key"]: item[value_name] for item in items},
+    "items2dict": lambda items, key_name="key", value_name="value": {
+        item[key_name]: item[value_name] for item in items
+    },
     "path_join": lambda parts: os.path.join(*parts),
     "product": itertools.product,
     "realpath": os.path.realpath,
