@@ -5,5 +5,5 @@
 # What an execution environment with this collection needs; ansible-builder reads it (docs/reference/awx.md).
 version: 3
 dependencies:
-  python: requirements-openbao.txt
+  python: meta/ee-requirements.txt
   system: bindep.txt

@@ -35,10 +35,15 @@ def test_the_scenario(tmp_path: Path) -> None:
     _run("molecule", "test", "--destroy=never", cwd=role, **environment)
     with closing(sqlite3.connect(scenario / "keyops/vault.db")) as vault:
         stored = [path.split("/") for (path,) in vault.execute("SELECT path FROM object ORDER BY path")]
-    public_key = story.openssl("pkey", "-in", scenario / "mail/mail.key", "-pubout", "-outform", "DER")
-    # The key that is there is the only one that was ever archived, and both agents have approved.
-    assert [path[1] for path in stored if path[0] == "records"] == [hashlib.sha256(public_key).hexdigest()]
-    assert len([path for path in stored if path[0] == "approvals"]) == 2
+    key_ids = []
+    for name in ("mail", "sales"):
+        public_key = story.openssl("pkey", "-in", scenario / f"mail/{name}.key", "-pubout", "-outform", "DER")
+        key_ids.append(hashlib.sha256(public_key).hexdigest())
+    # The keys that are there are the only ones that were ever archived, and both agents have approved both requests.
+    assert {path[1] for path in stored if path[0] == "records"} == set(key_ids)
+    assert len([path for path in stored if path[0] == "requests"]) == 2
+    assert sorted(path[2] for path in stored if path[0] == "approvals") == sorted(key_ids * 2)
+    story.openssl("verify", "-x509_strict", "-CAfile", scenario / "keyops/ca.pem", scenario / "mail/mail.pem")
 
 
 def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:

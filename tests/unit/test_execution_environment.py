@@ -44,14 +44,16 @@ def collection(tmp_path: Path) -> Path:
     ignored = yaml.safe_load((ROOT / "galaxy.yml").read_text())["build_ignore"]
     (folder / "MANIFEST.json").write_text("{}")  # the builder looks for it
     names = {path.name for path in ROOT.glob("*.txt")} - set(ignored)
-    for name in [*names, "meta/execution-environment.yml"]:
+    for name in [*names, "meta/execution-environment.yml", "meta/ee-requirements.txt"]:
         shutil.copy(ROOT / name, folder / name)
     return tmp_path
 
 
 def test_the_image_gets_what_the_collection_needs(collection: Path) -> None:
     needs = yaml.safe_load(builder("introspect", collection, folder=collection))
-    assert {item.split("#")[0].split(">")[0] for item in needs["python"]} == {"cryptography", "pycryptodomex", "hvac"}
+    libraries = {re.split("[ ;]", item)[0] for item in needs["python"]}
+    assert {library.split(">")[0] for library in libraries} == {"cryptography", "pycryptodomex", "hvac", "acme"}
+    assert (ROOT / "requirements-acme.txt").read_text().splitlines()[-1] in libraries
     assert {item.split()[0] for item in needs["system"]} == {"openssh-client", "openssh-clients"}
 
 

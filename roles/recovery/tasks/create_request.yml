@@ -35,7 +35,7 @@
   vars:
     __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
 
-- name: Keep each owner's request for the summary
+- name: Keep each owner's request for the summary and the role testing
   ansible.builtin.set_fact:
-    __keyops_requests_by_owner: "{{ __keyops_requests_by_owner | default([]) + [keyops_request] }}"
-  when: __keyops_wanted_by_owner | length > 1
+    # The slice drops the requests of an earlier use of this role.
+    __keyops_requests_by_owner: "{{ (__keyops_requests_by_owner | default([]))[:__keyops_owner_number] + [keyops_request] }}"

@@ -5,3 +5,4 @@
 keyops_testing_dir: >-
   {{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY',
             default=undef(hint='Outside Molecule, set keyops_testing_dir to a new directory for the throwaway vault.')) }}/keyops
+keyops_testing_ca: false

@@ -18,10 +18,17 @@ argument_specs:
           - The default is in the scenario's ephemeral directory, which Molecule removes with the hosts. Outside Molecule it is
             required.
         type: path
+      keyops_testing_ca:
+        description:
+          - Whether to create a throwaway CA, and set C(keyops_issuer) to it. It issues certificates for 45 days.
+          - Its own certificate is C(ca.pem) in O(keyops_testing_dir).
+        type: bool
+        default: false
+        version_added: 1.1.0
   approve:
-    short_description: Let the agents of the throwaway vault approve a host's recovery request
+    short_description: Let the agents of the throwaway vault approve a host's recovery requests
     description:
-      - Both agents approve the recovery request that the role C(recovery) or the playbook C(request) created for the host in the
-        same run.
+      - Both agents approve the recovery requests, one for each key owner, that the role C(recovery) or the playbook C(request) last
+        created for the host in the same run.
     options:
       keyops_testing_dir: *dir

@@ -12,17 +12,19 @@
 - name: Reject a vault that this role did not create
   ansible.builtin.include_tasks: recognise.yml
 
-- name: Approve as both agents
+- name: Approve each request as both agents
   keyops.lifecycle.recovery_approval:
     vault: "{{ __keyops_testing_vault }}"
-    request_id: "{{ keyops_request.request_id }}"
-    expected_owner: "{{ keyops_request.key_owner | default(keyops_key_owner | default(inventory_hostname)) }}"
-    agent: "{{ item }}"
-    encryption_key: "{{ keyops_testing_dir }}/{{ item }}-encryption.key"
-    signing_key: "{{ keyops_testing_dir }}/{{ item }}-signing.key"
-    wrapping_key: "{{ keyops_testing_dir }}/{{ item }}-wrapping.key"
+    request_id: "{{ item.0.request_id }}"
+    expected_owner: "{{ item.0.key_owner | default(keyops_key_owner | default(inventory_hostname)) }}"
+    agent: "{{ item.1 }}"
+    encryption_key: "{{ keyops_testing_dir }}/{{ item.1 }}-encryption.key"
+    signing_key: "{{ keyops_testing_dir }}/{{ item.1 }}-signing.key"
+    wrapping_key: "{{ keyops_testing_dir }}/{{ item.1 }}-wrapping.key"
     allow_file: true
-  loop: [agent-1, agent-2]
+  loop: "{{ __keyops_requests_by_owner | default([keyops_request]) | product(['agent-1', 'agent-2']) | list }}"
+  loop_control:
+    label: "{{ item.1 }}"
   delegate_to: localhost
   vars:
     ansible_connection: local

@@ -47,3 +47,7 @@
     keyops_vault: "{{ __keyops_testing_vault }}"
     keyops_recovery_groups: "{{ __keyops_testing_recovery_groups }}"
     keyops_reason: a test
+
+- name: Provide a throwaway CA
+  ansible.builtin.include_tasks: ca.yml
+  when: keyops_testing_ca | bool

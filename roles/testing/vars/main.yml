@@ -45,3 +45,14 @@ __keyops_testing_keys:
     usage: key_transport
     algorithm: rsa-2048
     request: {path: "{{ keyops_testing_dir }}/agent-2-wrapping.csr", subject: CN=agent-2 of a test, require_receipt: false}
+
+__keyops_testing_authority:
+  key: "{{ keyops_testing_dir }}/ca.key"
+  certificate: "{{ keyops_testing_dir }}/ca.pem"
+  days: 45
+
+__keyops_testing_ca_key:
+  key: "{{ __keyops_testing_authority.key }}"
+  usage: certificate_signing
+  algorithm: ec-p384
+  request: {path: "{{ keyops_testing_dir }}/ca.csr", subject: CN=CA of a test, certificate_authority: true}

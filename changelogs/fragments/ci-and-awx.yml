@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - testing role - ``keyops_testing_ca`` provides a throwaway CA, so that the role under test gets certificates.
+  - testing role - ``approve.yml`` approves the recovery requests of all key owners of a host.
+  - Execution environments with Python 3.11 or later include the library ``acme``.
