@@ -16,7 +16,8 @@ from _socket import AF_UNIX, SCM_RIGHTS, SOCK_SEQPACKET, SOL_SOCKET, socket
 
 def surroundings() -> list[str]:
     """What a program cannot get from a process elsewhere: its Python's folder, and the system as it sees it."""
-    return [sys.prefix, *(os.readlink(f"/proc/self/ns/{name}") for name in ("mnt", "net", "pid", "user"))]
+    namespaces = [os.readlink(f"/proc/self/ns/{name}") for name in ("mnt", "net", "pid", "user")]
+    return [os.path.realpath(sys.prefix), *namespaces]
 
 
 def ask(path: str) -> bytes:
