@@ -24,11 +24,11 @@
 
     - name: Read replies, complete changes and write letters
       keyops.lifecycle.recovery_agents:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
+        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
         destroyer_vault: "{{ keyops_destroyer_vault | default(omit) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-        letters_dir: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_letters_dir | expanduser] | path_join if keyops_letters_dir is defined else omit }}"
+        letters_dir: "{{ keyops_letters_dir | keyops.lifecycle.controller_path | default(omit) }}"
         unfreeze: "{{ keyops_unfreeze | default(omit) }}"
         write_off: "{{ keyops_write_off | default(omit) }}"
         reason: "{{ keyops_reason | default(omit) }}"
@@ -41,7 +41,7 @@
 
     - name: Write deposits that are out of date
       keyops.lifecycle.escrow_deposit:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
+        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         group: "{{ item.key }}"
         dest: "{{ item.value }}"

@@ -35,7 +35,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined or keyops_request_file is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or keyops_request_file is defined
           - keyops_request_id is defined
           - keyops_expected_owner is defined
           - keyops_agent is defined
@@ -46,7 +46,7 @@
 
     - name: Verify and preview the recovery request
       keyops.lifecycle.recovery_approval: &approval
-        vault: "{{ {'backend': 'request_file', 'path': keyops_request_file} if keyops_request_file is defined else keyops_vault }}"
+        vault: "{{ {'backend': 'request_file', 'path': keyops_request_file} if keyops_request_file is defined else lookup('keyops.lifecycle.vault', 'agent') }}"
         request_id: "{{ keyops_request_id }}"
         expected_owner: "{{ keyops_expected_owner }}"
         agent: "{{ keyops_agent }}"

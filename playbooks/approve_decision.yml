@@ -29,7 +29,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_decision_id is defined
           - keyops_agent is defined
         fail_msg: Set keyops_decision_id (as the requester told you), keyops_vault and keyops_agent (your name in the recovery group).
@@ -37,7 +37,7 @@
 
     - name: Preview the decision
       keyops.lifecycle.decision_approval: &approval
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         decision_id: "{{ keyops_decision_id }}"
         agent: "{{ keyops_agent }}"
         signing_key: "{{ __keyops_own_signing_key }}"

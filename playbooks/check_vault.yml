@@ -4,6 +4,7 @@
 ---
 # Check that the inventory's vault can be read with the current credential. Nothing is changed:
 #   ansible-playbook -i inventory keyops.lifecycle.check_vault
+# keyops_duty selects one of keyops_vault.logins; the default is archiver.
 # The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
 - name: Require any host within the limit
   ansible.builtin.import_playbook: imports/check_hosts.yml
@@ -15,10 +16,9 @@
   gather_facts: false
   vars_files: [vars/inventory_dir.yml]
   vars:
-    __keyops_known_vaults: >-
-      {{ [keyops_vault] if keyops_vault is defined
-         else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined')
-              | map(attribute='keyops_vault') | unique }}
+    __keyops_hosts_with_vault: "{{ groups['all'] | map('extract', hostvars) | select('contains', 'keyops_vault') | map(attribute='inventory_hostname') }}"
+    __keyops_has_vault: "{{ query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or __keyops_hosts_with_vault | length > 0 }}"
+    __keyops_duty: "{{ keyops_duty | default('archiver') }}"
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -28,15 +28,17 @@
 
     - name: Test read access with a dummy key ID
       keyops.lifecycle.key_archive_info:
-        vault: "{{ __keyops_known_vaults | first }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', __keyops_duty, hosts=__keyops_hosts_with_vault[:1]) }}"
         keys:
           - key_id: "{{ '0' * 64 }}"
       run_once: true
-      when: __keyops_known_vaults | length > 0
+      when: __keyops_has_vault | bool
 
     - name: Show the result
       ansible.builtin.debug:
-        msg: "{{ 'The vault can be read with this credential.' if __keyops_known_vaults else 'No host has keyops_vault, so nothing was checked.' }}"
+        msg: >-
+          {{ 'The vault can be read with the credential that is set for the duty ' ~ __keyops_duty ~ '.' if __keyops_has_vault | bool
+             else 'No host has keyops_vault, so nothing was checked.' }}
       run_once: true
 
     - name: Warn of mistakes in the inventory

@@ -30,7 +30,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_recovery_groups | length > 0
           - keyops_agent is defined or keyops_group is defined
         fail_msg: >-
@@ -40,7 +40,7 @@
 
     - name: Update the agents in the archive records
       keyops.lifecycle.handover_completion:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'migrator') }}"
         agent: "{{ omit if keyops_group is defined else keyops_agent }}"
         group: "{{ keyops_group | default(omit) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"

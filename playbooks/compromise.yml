@@ -40,7 +40,7 @@
     - name: Note the keys, and choose the path of the report
       ansible.builtin.set_fact:
         __keyops_named_keys: "{{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined else keyops_compromised_keys | default([]) }}"
-        __keyops_report: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromise_report | default(__keyops_name) | expanduser] | path_join }}"
+        __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"
       vars:
         __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
 

@@ -28,7 +28,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_purpose | default('') in ['destroy', 'lift_hold', 'protect']
           - >-
             keyops_decision_id is defined or (keyops_reason is defined and keyops_decision_key is defined
@@ -42,7 +42,7 @@
 
     - name: Request the decision
       keyops.lifecycle.decision_request:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         purpose: "{{ keyops_purpose }}"
         keys: "{{ keyops_decision_keys | default(omit) }}"
         key_owner: "{{ omit if keyops_decision_keys is defined else keyops_key_owner | default(omit) }}"
@@ -51,7 +51,7 @@
         signing_key: "{{ keyops_decision_key }}"
         signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
         signing_certificate: >-
-          {{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_decision_certificate | expanduser] | path_join) }}
+          {{ lookup('ansible.builtin.file', keyops_decision_certificate | keyops.lifecycle.controller_path) }}
       register: __keyops_decision
       when: keyops_decision_id is not defined
 
@@ -65,7 +65,7 @@
 
     - name: Destroy
       keyops.lifecycle.key_destruction:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'destroyer') }}"
         decision_id: "{{ keyops_decision_id }}"
         purpose: "{{ keyops_purpose }}"
         expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
@@ -78,7 +78,7 @@
 
     - name: Release the holds
       keyops.lifecycle.key_hold:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         state: absent
         decision_id: "{{ keyops_decision_id }}"
       register: __keyops_released

@@ -25,7 +25,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - >-
             (keyops_deposit_group is defined and keyops_deposit_file is defined and keyops_deposit_key is defined)
             or (keyops_deposit_receipt is defined and keyops_deposit_receipt_certificate is defined)
@@ -36,7 +36,7 @@
 
     - name: Write the deposit
       keyops.lifecycle.escrow_deposit:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'migrator') }}"
         group: "{{ keyops_deposit_group }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         dest: "{{ keyops_deposit_file }}"
@@ -54,10 +54,10 @@
 
     - name: Store the receipt
       keyops.lifecycle.deposit_receipt:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'migrator') }}"
         receipt: "{{ keyops_deposit_receipt }}"
         recovery_groups: "{{ __keyops_all_groups }}"
-        certificate: "{{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_deposit_receipt_certificate | expanduser] | path_join) }}"
+        certificate: "{{ lookup('ansible.builtin.file', keyops_deposit_receipt_certificate | keyops.lifecycle.controller_path) }}"
       register: __keyops_received
       when: keyops_deposit_receipt is defined
 

@@ -32,14 +32,14 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_recovery_groups is defined
         fail_msg: Set keyops_vault and keyops_recovery_groups.
         quiet: true
 
     - name: Read the state of the drill
       keyops.lifecycle.lost_key_info: &look
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         places: ["{{ __keyops_drill_key }}"]
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_before
@@ -55,13 +55,13 @@
 
         - name: Generate the key
           keyops.lifecycle.private_key:
-            vault: "{{ keyops_vault }}"
+            vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
             keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, algorithm: ec-p256}]
             state_dir: "{{ keyops_state_dir | default(omit) }}"
 
         - name: Archive it
           keyops.lifecycle.key_archive:
-            vault: "{{ keyops_vault }}"
+            vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
             keys: [{key: "{{ __keyops_drill_key }}"}]
             key_owner: "{{ keyops_key_owner }}"
             recovery_groups: "{{ keyops_recovery_groups }}"
@@ -85,7 +85,7 @@
       block:
         - name: Recover the test key
           keyops.lifecycle.key_recovery:
-            vault: "{{ keyops_vault }}"
+            vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
             request_id: "{{ __keyops_drill_requests | last }}"
             keys: [{key_id: "{{ __keyops_drill.key_id }}", key: "{{ __keyops_drill_key }}"}]
             agent_files: "{{ keyops_agent_files | default(omit) }}"
@@ -105,7 +105,7 @@
 
         - name: Remove the test key
           keyops.lifecycle.private_key:
-            vault: "{{ keyops_vault }}"
+            vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
             keys: [{key: "{{ __keyops_drill_key }}", usage: key_agreement, state: absent}]
             recovery_groups: "{{ keyops_recovery_groups }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"

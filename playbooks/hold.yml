@@ -25,7 +25,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_reason is defined
           - keyops_key_owner is defined or keyops_decision_keys is defined
         fail_msg: Set keyops_vault, keyops_reason, and keyops_key_owner or keyops_decision_keys (key IDs).
@@ -33,7 +33,7 @@
 
     - name: Place the holds
       keyops.lifecycle.key_hold:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         keys: "{{ keyops_decision_keys | default(omit) }}"
         key_owner: "{{ omit if keyops_decision_keys is defined else keyops_key_owner }}"
         reason: "{{ keyops_reason }}"

@@ -35,11 +35,10 @@
         path: "{{ keyops_import_dir }}"
         list: "{{ keyops_import_list }}"
         report: >-
-          {{ [lookup('ansible.builtin.env', 'PWD'), keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv') | expanduser]
-             | path_join }}
+          {{ keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv') | keyops.lifecycle.controller_path }}
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_imported

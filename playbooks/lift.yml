@@ -30,7 +30,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_key_id is defined
           - keyops_freeze_id is defined
           - keyops_reason is defined
@@ -42,7 +42,7 @@
 
     - name: Preview the freezes
       keyops.lifecycle.freeze_lift: &lift
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         key_id: "{{ keyops_key_id }}"
         freeze_id: "{{ keyops_freeze_id }}"
         reason: "{{ keyops_reason }}"

@@ -26,14 +26,13 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - __keyops_vaults | length > 0
           - keyops_vault_copy is defined or keyops_accept_rollback is defined or keyops_accept_new_vault is defined
-        fail_msg: Set keyops_vault, and keyops_vault_copy (the file that an agent has sent back), keyops_accept_rollback or keyops_accept_new_vault.
+        fail_msg: Set keyops_vault_copy (the file that an agent has sent back), keyops_accept_rollback or keyops_accept_new_vault.
         quiet: true
 
     - name: Merge the signed statements from the copy
       keyops.lifecycle.vault_merge:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
+        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
         copy: "{{ keyops_vault_copy | default(omit) }}"
         accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         accept_new_vault: "{{ keyops_accept_new_vault | default(omit) }}"

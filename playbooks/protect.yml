@@ -28,14 +28,14 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_recovery_groups | length > 0
         fail_msg: Set keyops_vault, and keyops_recovery_groups for at least one host.
         quiet: true
 
     - name: Add the missing layers
       keyops.lifecycle.share_protection:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'migrator') }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: __keyops_protection

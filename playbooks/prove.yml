@@ -29,14 +29,14 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
         fail_msg: Set keyops_vault and keyops_agent (your name in the recovery group).
         quiet: true
 
     - name: Decrypt a sample of the shares
       keyops.lifecycle.agent_proof:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
         sample: "{{ keyops_proof_sample | default(20) }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"

@@ -27,7 +27,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_request_id is defined
         fail_msg: Set keyops_vault and keyops_request_id.
         quiet: true

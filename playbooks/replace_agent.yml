@@ -31,7 +31,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
           - keyops_lost_agent is defined
           - keyops_recipient is defined
@@ -43,11 +43,11 @@
 
     - name: Preview the shares to release
       keyops.lifecycle.share_repair: &repair
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
         lost: "{{ keyops_lost_agent }}"
         recipient: "{{ keyops_recipient }}"
-        successor: "{{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_successor_file | expanduser] | path_join) | from_yaml }}"
+        successor: "{{ lookup('ansible.builtin.file', keyops_successor_file | keyops.lifecycle.controller_path) | from_yaml }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
         encryption_key_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"

@@ -29,7 +29,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_reason is defined
         fail_msg: Set keyops_vault and keyops_reason (the reason that the agents will read).
         quiet: true

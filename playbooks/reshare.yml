@@ -31,7 +31,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
           - keyops_group is defined
           - keyops_new_threshold is defined
@@ -46,14 +46,14 @@
 
     - name: Preview the shares to release
       keyops.lifecycle.share_repair: &reshare
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
         recipient: "{{ keyops_recipient }}"
         prover: "{{ keyops_prover }}"
         new_group:
           name: "{{ keyops_group }}"
           threshold: "{{ keyops_new_threshold }}"
-          agents: "{{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) }}"
+          agents: "{{ lookup('keyops.lifecycle.agents', keyops_new_agents | keyops.lifecycle.controller_path) }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
@@ -89,7 +89,7 @@
         __keyops_preview.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
       vars:
         __keyops_new_names: >-
-          {{ lookup('keyops.lifecycle.agents', [lookup('ansible.builtin.env', 'PWD'), keyops_new_agents | expanduser] | path_join) | map(attribute='name') }}
+          {{ lookup('keyops.lifecycle.agents', keyops_new_agents | keyops.lifecycle.controller_path) | map(attribute='name') }}
         __keyops_owners: "{{ __keyops_preview.results | map(attribute='key_owner') | unique | sort }}"
 
     - name: Check the agent's confirmation

@@ -45,7 +45,7 @@
       keyops.lifecycle.private_key: &removal
         keys: "{{ __keyops_retirement.results | keyops.lifecycle.retired_keys(__keyops_declared) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       check_mode: true
       changed_when: false

@@ -24,10 +24,10 @@
 
     - name: Compare the vault with the current agents
       keyops.lifecycle.archive_status:
-        vault: "{{ __keyops_only_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=groups['all']) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         find: "{{ keyops_find | default(omit) }}"
-        dest: "{{ [lookup('ansible.builtin.env', 'PWD'), keyops_status_file | expanduser] | path_join if keyops_status_file is defined else omit }}"
+        dest: "{{ keyops_status_file | keyops.lifecycle.controller_path | default(omit) }}"
       register: __keyops_status
 
     - name: Show the status

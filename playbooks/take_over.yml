@@ -31,7 +31,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
           - keyops_predecessor is defined or keyops_group is defined
         fail_msg: >-
@@ -41,7 +41,7 @@
 
     - name: Verify each share against its archive record, and accept it
       keyops.lifecycle.share_takeover:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
         predecessor: "{{ keyops_predecessor | default(omit) }}"
         group: "{{ keyops_group | default(omit) }}"

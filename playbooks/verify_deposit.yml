@@ -39,7 +39,7 @@
         vault:
           path: "{{ keyops_deposit_file }}"
         depositor_certificate: >-
-          {{ lookup('ansible.builtin.file', [lookup('ansible.builtin.env', 'PWD'), keyops_depositor_certificate | expanduser] | path_join) }}
+          {{ lookup('ansible.builtin.file', keyops_depositor_certificate | keyops.lifecycle.controller_path) }}
         receipt: "{{ keyops_deposit_receipt }}"
         signing_key: "{{ keyops_deposit_key }}"
         signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"

@@ -17,10 +17,6 @@
   vars_files: [vars/inventory_dir.yml]
   vars:
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
-    __keyops_known_vaults: >-
-      {{ [keyops_vault] if keyops_vault is defined
-         else groups['all'] | map('extract', hostvars) | selectattr('keyops_vault', 'defined')
-              | map(attribute='keyops_vault') | unique }}
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -28,17 +24,9 @@
         only_if_strict: true
       run_once: true
 
-    - name: Require exactly one vault
-      ansible.builtin.assert:
-        that: __keyops_known_vaults | length == 1
-        fail_msg: >-
-          The inventory has {{ __keyops_known_vaults | length }} values of keyops_vault, and exactly one is required. Define it for the
-          group all or for localhost.
-        quiet: true
-
     - name: Verify the log
       keyops.lifecycle.lifecycle_log_info:
-        vault: "{{ __keyops_known_vaults | first }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=groups['all']) }}"
         expected_heads: "{{ keyops_expected_heads | default([]) }}"
         signing_certificates: "{{ keyops_log_signing_certificates | default([]) }}"
         known_problems: "{{ keyops_known_log_problems | default([]) }}"

@@ -9,7 +9,7 @@
     reason: "{{ keyops_reason }}"
     key_ids: "{{ keyops_compromised_keys | default(omit) if __keyops_reads_file | bool else __keyops_named_keys }}"
     certificate: >-
-      {{ [lookup('ansible.builtin.env', 'PWD'), keyops_compromised_certificate | expanduser] | path_join
+      {{ keyops_compromised_certificate | keyops.lifecycle.controller_path
          if keyops_compromised_certificate is defined and __keyops_reads_file | bool else omit }}
     host: "{{ keyops_compromised_host | default(omit) }}"
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"

@@ -3,9 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Listing records, the signing register and recovery requests requires the duty migrator on a vault server.
-__keyops_officer_vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else __keyops_only_vault }}"
-__keyops_all_host_variables: "{{ groups['all'] | map('extract', hostvars) }}"
+__keyops_officer_vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
 __keyops_all_issuers: >-
-  {{ (__keyops_all_host_variables | map(attribute='keyops_issuer', default={}) | list
-      + __keyops_all_host_variables | map(attribute='keyops_keys', default=[]) | flatten(levels=1) | map(attribute='issuer', default={}) | list)
+  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
+      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | flatten(levels=1)
+        | map(attribute='issuer', default={}) | list)
      | select | unique }}

@@ -137,9 +137,12 @@ def _describe_plugin(entry: dict) -> dict:
 
 def _describe_role(entry: dict) -> dict:
     """Reduce the documentation of a role to the options of each entry point."""
-    return {
-        name: _describe_options(point.get("options") or {}) for name, point in sorted(entry["entry_points"].items())
-    }
+    described = {}
+    for name, point in sorted(entry["entry_points"].items()):
+        options = point.get("options") or {}
+        by_variable = {option.pop("aliases", [key])[0]: option for key, option in options.items()}
+        described[name] = _describe_options(by_variable)
+    return described
 
 
 def _describe_options(options: dict) -> dict:

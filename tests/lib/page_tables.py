@@ -99,8 +99,11 @@ def _describe_keyops_keys() -> str:
 
 
 def read_entry_points(role: str) -> dict[str, Any]:
-    """Return a role's argument specs by entry point."""
-    return yaml.safe_load((CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text())["argument_specs"]
+    """Return a role's argument specs by entry point. An option with an alias is listed under that name."""
+    entries = yaml.safe_load((CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text())["argument_specs"]
+    for entry in entries.values():
+        entry["options"] = {option.get("aliases", [name])[0]: option for name, option in entry["options"].items()}
+    return entries
 
 
 def render_purpose(role: str) -> str:

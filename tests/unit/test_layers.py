@@ -60,7 +60,7 @@ MAY_IMPORT = {
     "callback": {"plugin_utils"},
     "filter": {"module_utils", "plugin_utils"},
     "test": {"module_utils", "plugin_utils"},
-    "lookup": set(),
+    "lookup": {"module_utils", "plugin_utils"},
     "doc_fragments": {"doc_fragments"},
 }
 MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._options")

@@ -167,6 +167,12 @@ def iterate_host_variables(
         yield host, {**shared, **written}, set(written)
 
 
+def read_host_variables(host: str, task_vars: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a host's unevaluated variables, without those of the current play."""
+    hostvars = task_vars["hostvars"]
+    return {**hostvars.raw_get(host), "hostvars": hostvars}
+
+
 def uses_from_yaml(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
     """Return whether an option's template, or a variable that it uses, applies the filter ``from_yaml``.
 

@@ -11,10 +11,10 @@ from typing import Any
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, typed
 
 
 def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
@@ -23,6 +23,8 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
     Raises:
         OptionError: An option is invalid.
     """
+    for name in _options.list_vault_options(spec):
+        duty_logins.refuse_unselected(name, given.get(name))
     for name, secret in _masking.find_secrets(spec, given):
         # Converting a number such as 0123 to a string would silently change the passphrase.
         if not isinstance(secret, str) or secret == _masking.MASK:

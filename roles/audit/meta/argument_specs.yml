@@ -24,7 +24,8 @@ argument_specs:
         type: list
         elements: dict
         default: []
-      keyops_vault:
+      __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
+        aliases: [keyops_vault]
         description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_policy:

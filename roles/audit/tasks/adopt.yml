@@ -28,7 +28,7 @@
       searched: "{{ __keyops_adopt_found.searched }}"
       not_looked_at: "{{ __keyops_adopt_found.not_looked_at }}"
     adopt_dir: "{{ keyops_adopt_dir }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
   register: __keyops_adopted
 
 - name: Summarize

@@ -22,7 +22,8 @@
 - name: Repeat the audit after the fixes
   when:
     - not ansible_check_mode
-    - __keyops_audit_everywhere | map(attribute='__keyops_audit_fixed', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0
+    - ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_fixed', default={})
+      | selectattr('changed', 'defined') | selectattr('changed') | length > 0
   block:
     - name: Scan the hosts again
       ansible.builtin.include_tasks: gather.yml

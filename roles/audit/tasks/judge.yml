@@ -6,14 +6,14 @@
   keyops.lifecycle.fleet_audit:
     gathered_as: __keyops_audit_gathered
     tokens: >-
-      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='__keyops_audit_probed', default={}))) }}
+      {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_probed', default={}))) }}
     declared: >-
-      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_keys', default=[]))) }}
+      {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='keyops_keys', default=[]))) }}
     requesters: >-
-      {{ dict(ansible_play_hosts_all | zip(__keyops_audit_everywhere | map(attribute='keyops_requester_certificate', default=''))) }}
+      {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='keyops_requester_certificate', default=''))) }}
     renewal: "{{ __keyops_audit_renewal }}"
     policy: "{{ keyops_policy | default(omit) }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
     recovery_groups: "{{ __keyops_audit_groups }}"
     trust_anchors: "{{ keyops_audit_trust_anchors }}"
     expiring_within: "{{ keyops_audit_expiring_within }}"

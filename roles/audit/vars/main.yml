@@ -2,7 +2,6 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-__keyops_audit_everywhere: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
 # The groups of the whole inventory, because the vault also has the keys of hosts that are not audited.
 __keyops_audit_groups: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list

@@ -22,7 +22,7 @@
         recovery_groups: "{{ keyops_recovery_groups if __keyops_recorded_keys is defined else omit }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         on_refusal: "{{ keyops_on_refusal | default(omit) }}"
-        vault: "{{ keyops_vault | default(omit) }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_installed

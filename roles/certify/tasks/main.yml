@@ -14,7 +14,7 @@
       keyops.lifecycle.key_certificate:
         keys: "{{ keyops_certify_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
         presume_requests: "{{ ansible_check_mode }}"
-        vault: "{{ keyops_vault | default(omit) }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_certificates

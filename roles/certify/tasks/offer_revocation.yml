@@ -11,7 +11,7 @@
         issuer: "{{ __keyops_revocation.issuer }}"
         certificates: "{{ __keyops_revocation.certificates }}"
         reason: "{{ __keyops_revocation.reason | default('cessationOfOperation') }}"
-        vault: "{{ __keyops_revocation_vault if __keyops_revocation_vault is defined else keyops_vault | default(omit) }}"
+        vault: "{{ __keyops_revocation_vault if __keyops_revocation_vault is defined else lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
       register: __keyops_revocation_result
       failed_when: __keyops_revocation_result is failed and __keyops_revocation_result.waiting is undefined
 

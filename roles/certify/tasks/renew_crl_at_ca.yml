@@ -12,7 +12,7 @@
     crl_days: "{{ __keyops_ca.crl_days | default(omit) }}"
     days: "{{ __keyops_crl_renewal.days }}"
     create_crl: false
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
   delegate_to: "{{ __keyops_ca.host | default('localhost') }}"
   register: __keyops_crl_result
   # Each host that uses the CA reports a failure.

@@ -12,7 +12,7 @@
     crl_days: "{{ __keyops_ca.crl_days | default(omit) }}"
     certificates: "{{ __keyops_revocation.certificates }}"
     reason: "{{ __keyops_revocation.reason | default(omit) }}"
-    vault: "{{ __keyops_revocation_vault if __keyops_revocation_vault is defined else keyops_vault | default(omit) }}"
+    vault: "{{ __keyops_revocation_vault if __keyops_revocation_vault is defined else lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
   vars:
     __keyops_ca: "{{ __keyops_revocation.issuer.authority }}"
   delegate_to: "{{ __keyops_ca.host | default('localhost') }}"

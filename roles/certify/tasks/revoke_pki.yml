@@ -4,7 +4,7 @@
 ---
 - name: Revoke at the PKI engine
   keyops.lifecycle.vault_revocation:
-    vault: "{{ __keyops_revocation.issuer.pki.vault | default(keyops_vault) }}"
+    vault: "{{ __keyops_revocation.issuer.pki.vault | default(none) or lookup('keyops.lifecycle.vault', 'archiver') }}"
     mount: "{{ __keyops_revocation.issuer.pki.mount | default(omit) }}"
     certificates: "{{ __keyops_revocation.certificates }}"
   register: __keyops_revocation_result

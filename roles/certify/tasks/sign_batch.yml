@@ -17,7 +17,7 @@
     ocsp_url: "{{ __keyops_ca.ocsp_url | default(omit) }}"
     requests: "{{ __keyops_batch.requests }}"
     on_refusal: skip
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
   delegate_to: "{{ __keyops_ca.host | default('localhost') }}"
   register: __keyops_ca_result
   # Each host reports a failure for its own keys.

@@ -4,7 +4,7 @@
 ---
 - name: Create the recovery request
   keyops.lifecycle.recovery_request:
-    vault: "{{ keyops_vault }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     key_owner: "{{ keyops_data_owner }}"
     reason: "{{ keyops_reason }}"
     expires_in: "{{ keyops_expires_in }}"

@@ -6,7 +6,7 @@
 # logged.
 - name: Wait for the approvals
   keyops.lifecycle.data_recovery:
-    vault: "{{ keyops_vault }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     request_id: "{{ __keyops_data_request }}"
     sources: []
     on_missing_key: "{{ keyops_data_on_missing_key }}"
@@ -33,7 +33,7 @@
   block:
     - name: Decrypt the data, and seal the directory
       keyops.lifecycle.data_recovery:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         request_id: "{{ __keyops_data_request }}"
         sources: "{{ __keyops_data_sources }}"
         report: "{{ keyops_data_folder }}/report.jsonl"

@@ -10,7 +10,7 @@
 
 - name: Require keyops_vault
   ansible.builtin.assert:
-    that: keyops_vault is defined
+    that: query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
     fail_msg: Set keyops_vault, with a credential that may request and restore keys.
     quiet: true
 

@@ -61,7 +61,8 @@ argument_specs:
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
-      keyops_vault:
+      __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
+        aliases: [keyops_vault]
         description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_policy:

@@ -15,7 +15,7 @@
         exports: "{{ keyops_exports }}"
         key_owner: "{{ keyops_key_owner }}"
         key_owners: "{{ keyops_keys | selectattr('key_owner', 'defined') | list | items2dict(value_name='key_owner') }}"
-        vault: "{{ keyops_vault | default(omit) }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_delivered
@@ -47,7 +47,7 @@
   keyops.lifecycle.private_key:
     keys: "{{ __keyops_sent_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, keyops_keys) }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_cleared

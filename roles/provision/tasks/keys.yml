@@ -13,7 +13,7 @@
     recovery_groups: "{{ keyops_recovery_groups }}"
     minimum_threshold: "{{ keyops_minimum_threshold }}"
     on_refusal: "{{ keyops_on_refusal }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_provisioned

@@ -7,6 +7,6 @@
     keys: "{{ keyops_keys | selectattr('key', 'in', __keyops_provisioned.staged | intersect(__keyops_waiting | map(attribute='declared_key'))) | list }}"
     issuer: "{{ keyops_issuer }}"
     key_owner: "{{ keyops_key_owner }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

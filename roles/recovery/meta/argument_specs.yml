@@ -33,7 +33,8 @@ argument_specs:
       keyops_former_host:
         description: The inventory name under which a renamed host archived its keys. It is then the default key owner, too.
         type: str
-      keyops_vault:
+      __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
+        aliases: [keyops_vault]
         description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
         type: dict
       keyops_reason:

@@ -4,7 +4,7 @@
 ---
 - name: Create the recovery request
   keyops.lifecycle.recovery_request:
-    vault: "{{ keyops_vault }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     keys: "{{ omit if __keyops_asks_for_all | bool else __keyops_wanted.items_to_request }}"
     key_owner: "{{ __keyops_wanted.key_owner }}"
     email: "{{ keyops_request_email | default(omit) }}"
@@ -29,7 +29,8 @@
       - When they have approved, run the playbook recover with -e keyops_request_id=ID, or restore_host again.
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
-        or ('Agents read the request from the vault. Run the playbook agents for their letters.' if keyops_vault.backend | default('sqlite') == 'openbao'
+        or ('Agents read the request from the vault. Run the playbook agents for their letters.'
+        if lookup('keyops.lifecycle.vault', 'restorer').backend | default('sqlite') == 'openbao'
         else 'The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
         else 'Run the playbook agents: it writes their letters.') }}"
   vars:

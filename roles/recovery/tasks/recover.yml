@@ -4,7 +4,7 @@
 ---
 - name: Look up the destinations of the requested keys
   keyops.lifecycle.key_archive_info:
-    vault: "{{ keyops_vault }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     request_id: "{{ keyops_request_id }}"
   register: __keyops_requested
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
@@ -24,7 +24,7 @@
 
 - name: Refuse to drop a passphrase because an item's path is mistyped
   keyops.lifecycle.lost_key_info:
-    vault: "{{ keyops_vault }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
     unlisted_destinations: "{{ __keyops_unlisted }}"
     former_host: "{{ keyops_former_host | default(omit) }}"
@@ -38,7 +38,7 @@
   block:
     - name: Restore the keys
       keyops.lifecycle.key_recovery:
-        vault: "{{ keyops_vault }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         request_id: "{{ keyops_request_id }}"
         keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_destinations) }}"
         into: "{{ keyops_recover_into | default(omit) }}"
@@ -57,6 +57,7 @@
         name: keyops.lifecycle.services
         tasks_from: update.yml
       vars:
+        __keyops_duty: restorer
         __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
       when: keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 

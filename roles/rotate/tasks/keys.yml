@@ -21,7 +21,7 @@
     notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
     handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
     previous: "{{ __keyops_previous }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation

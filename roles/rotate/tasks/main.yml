@@ -14,7 +14,7 @@
   ansible.builtin.import_tasks: keys.yml
   vars:
     __keyops_previous: {}
-  when: keyops_keys != [] or keyops_vault is defined  # the vault may know keys that the inventory lacks
+  when: keyops_keys != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0  # the vault may know keys that the inventory lacks
 
 - name: Run the steps that require further tasks
   ansible.builtin.include_tasks: rest.yml

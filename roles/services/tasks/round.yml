@@ -18,7 +18,7 @@
       actions: "{{ __keyops_service_actions.results | default([]) }}"
       after: "{{ __keyops_services_after.results | default([]) }}"
       failure: "{{ __keyops_notification_failure if __keyops_has_own_tasks | bool else none }}"
-    vault: "{{ keyops_vault | default(omit) }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', __keyops_duty | default('archiver'), default=omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_services
   failed_when: __keyops_services is failed and __keyops_services.notification is undefined

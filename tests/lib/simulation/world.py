@@ -67,7 +67,7 @@ class World:
 
     def build_environment(self) -> dict[str, str]:
         """Return the environment variables of the operators' shell."""
-        return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller), "PWD": str(self.desk)}
+        return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller)}
 
     def build_site(self) -> Site:
         """Return the current inventory, and which of its hosts answer."""

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 from collections.abc import Iterator, Mapping
@@ -14,7 +15,7 @@ from pathlib import Path
 
 import jinja2
 import yaml
-from ansible.errors import AnsibleFilterError
+from ansible.errors import AnsibleFilterError, AnsibleLookupError
 
 from simulation.player import modules
 from simulation.player.runs import Outcome, Run, Site
@@ -30,7 +31,8 @@ _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tas
 def play(site: Site, run: Run) -> Outcome:
     """Run a playbook of the collection."""
     player = _Player(site, run)
-    player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
+    with contextlib.chdir(site.inventory.parent):
+        player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
     return player.build_outcome()
 
 
@@ -287,7 +289,7 @@ class _Player:
             if not variables.are_true(list(scope.conditions)):
                 return {"changed": False, "skipped": True}
             options = variables.evaluate(task[action]) or {}
-        except AnsibleFilterError as error:
+        except (AnsibleFilterError, AnsibleLookupError) as error:
             return {"changed": False, "failed": True, "msg": str(error), "error_class": "OptionError"}
 
         check_mode = task.get("check_mode", self.run.check_mode)

@@ -92,7 +92,10 @@ class Variables(Mapping):
             parts[0]._fail_with_undefined_error()
         return parts[0]
 
-    def _look_up(self, plugin: str, term: str) -> object:
+    def _look_up(self, plugin: str, term: str, **options: object) -> object:
+        if plugin == "keyops.lifecycle.vault":
+            lookup = importlib.import_module(f"{PLUGINS}.lookup.vault").LookupModule(templar=_LookupTemplar(self))
+            return lookup.run([term], self.unevaluated, **options)[0]
         lookups = {
             "config": lambda: {"DEFAULT_STRATEGY": "linear"}[term],
             "env": lambda: os.environ.get(term, ""),
@@ -102,6 +105,22 @@ class Variables(Mapping):
             "vars": lambda: self[term],
         }
         return lookups[plugin.removeprefix("ansible.builtin.")]()
+
+
+class _LookupTemplar:
+    """The part of Ansible's templar that the collection's lookups use."""
+
+    def __init__(self, variables: Variables) -> None:
+        self._variables = variables
+
+    def copy_with_new_env(self, available_variables: Mapping) -> _LookupTemplar:
+        return _LookupTemplar(Variables(available_variables))
+
+    def is_template(self, value: object) -> bool:
+        return isinstance(value, Template)
+
+    def template(self, members: dict) -> object:
+        return self._variables.evaluate(_TemplatedDict(members))
 
 
 class _TemplatedDict(dict):

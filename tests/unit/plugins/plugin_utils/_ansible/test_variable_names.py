@@ -17,9 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import v
 
 ROOT = Path(__file__).parents[5]
 OPTIONS = {
-    name
+    option.get("aliases", [name])[0]
     for path in (ROOT / "roles").glob("*/meta/argument_specs.yml")
-    for name in yaml.safe_load(path.read_text())["argument_specs"]["main"]["options"]
+    for name, option in yaml.safe_load(path.read_text())["argument_specs"]["main"]["options"].items()
 }
 #: Released plays may read these, although no page names them.
 RELEASED = {

@@ -1,0 +1,58 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Make a path on the controller absolute."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: controller_path
+short_description: Make a path on the controller absolute
+version_added: 1.1.0
+description:
+  - Expands C(~), and resolves a relative path against the directory in which Ansible was started.
+  - An empty value or a PKCS#11 URI is returned as it is.
+author: keyops.lifecycle maintainers (@keyops)
+options:
+  _input:
+    description: The path.
+    type: str
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Read a file that was named on the command line
+  ansible.builtin.debug:
+    msg: "{{ lookup('ansible.builtin.file', certificate | keyops.lifecycle.controller_path) }}"
+"""
+
+RETURN = r"""
+_value:
+  description: The absolute path.
+  type: str
+"""
+
+from collections.abc import Callable
+
+from ansible.errors import AnsibleFilterError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+
+
+def resolve_path(value: object) -> object:
+    """Return the absolute path. Any other type is left to the filter ``default``, or to the module's validation."""
+    if not isinstance(value, str):
+        return value
+    try:
+        return controller_paths.resolve(value)
+    except OptionError as error:
+        raise AnsibleFilterError(str(error)) from None
+
+
+class FilterModule:
+    """Register the filter with Ansible."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"controller_path": resolve_path}

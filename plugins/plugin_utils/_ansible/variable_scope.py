@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Evaluate a part of a variable.
+
+Before ansible-core 2.19, a template that names a variable evaluates all its members. This file therefore starts from
+the variable as it was written, and follows a plain ``{{ name }}`` itself.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.errors import AnsibleError
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
+
+_REFERENCE = re.compile(r"\{\{\s*(\w+)\s*\}\}")
+_UNDEFINED = re.compile(r"'\w+' is undefined|has no attribute '\w+'")
+_FAILED_LOOKUP = re.compile(r"(?:lookup plugin '[\w.]+'|'[\w.]+' lookup).*")
+
+
+class VariableScope:
+    """The unevaluated variables of one host; an implementation of ``duty_logins.Scope``."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, object]) -> None:
+        """Prepare to evaluate ``variables`` with a copy of a lookup's templar."""
+        self._templar = templar.copy_with_new_env(available_variables=variables)
+        self._variables = variables
+
+    def read(self, name: str) -> object:
+        """Return a variable as ``expand`` does, or None if it is undefined."""
+        return self.expand(self._variables.get(name), name)
+
+    def expand(self, value: object, name: str) -> object:
+        """Evaluate a value, but not the members of a dictionary. Raise OptionError for ``name`` on failure."""
+        value = self._follow_references(value)
+        if isinstance(value, Mapping):
+            return value
+        return self._evaluate_member(name, value, name).get(name)
+
+    def evaluate(self, options: Mapping[str, object], name: str) -> dict[str, object]:
+        """Evaluate the members of the dictionary ``name``. Raise OptionError for the first that fails."""
+        evaluated = {}
+        for option, value in options.items():
+            evaluated.update(self._evaluate_member(option, value, f"{name}.{format_option_name(option)}"))
+        return evaluated
+
+    def _evaluate_member(self, member: str, value: object, name: str) -> dict[str, object]:
+        """Return ``{member: value}`` evaluated, or an empty dictionary if the value is ``omit``."""
+        try:
+            evaluated = dict(self._templar.template({member: value}))
+        except AnsibleError as error:
+            raise OptionError(f"{name}: {_explain(error)}") from None
+        if "omit" in self._variables and evaluated == {member: self._variables["omit"]}:  # before ansible-core 2.19
+            return {}
+        return evaluated
+
+    def _follow_references(self, value: object) -> object:
+        """Return the unevaluated value to which a chain of plain ``{{ name }}`` leads."""
+        visited = set()
+        while isinstance(value, str) and self._templar.is_template(value):
+            reference = _REFERENCE.fullmatch(value)
+            if not reference or reference[1] in visited or reference[1] not in self._variables:
+                break
+            visited.add(reference[1])
+            value = self._variables[reference[1]]
+        return value
+
+
+def _explain(error: AnsibleError) -> str:
+    """Return the cause and the remedy, without the parts of Ansible's message that quote variables' values."""
+    undefined = _UNDEFINED.search(str(error))
+    if undefined:
+        return f"it uses an undefined value ({undefined[0]}); define that for this run"
+    lookup = _FAILED_LOOKUP.search(str(error).partition(". String: ")[0])
+    if lookup:
+        return f"a lookup failed; give this run access to what it reads ({lookup[0]})"
+    return "its template is invalid; correct it, or mark a literal value with !unsafe"
