@@ -20,6 +20,7 @@ def record(step: Transition) -> None:
         _record_declared_keys(step)
     if step.is_success_of("compromise"):
         told.stolen.update(key.key_id for key in step.list_reported_keys())
+        _record_departure(step)
     if step.is_success_of("deliver"):
         removed = [copy.key for copy in step.before.copies if not step.after.is_on_a_host(copy.key)]
         told.with_owners.update(key.key_id for key in removed)
@@ -27,6 +28,14 @@ def record(step: Transition) -> None:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
         step.ledger.recovered_files.update(step.after.files.get(path, b"") for path in step.list_changed_files())
+
+
+def _record_departure(step: Transition) -> None:
+    owner = step.run.variables.get("keyops_departed_owner")
+    if step.run.variables.get("keyops_returned"):
+        step.ledger.told.departed.discard(owner)
+    elif owner:
+        step.ledger.told.departed.add(owner)
 
 
 def _record_stopped_services(step: Transition) -> None:
@@ -45,8 +54,9 @@ def _record_declared_keys(step: Transition) -> None:
     for host in step.list_hosts():
         for item in host.list_present_items().values():
             key = step.after.find_key(item["key"])
-            if key is None:
+            if key is None or step.is_skipped(item):
                 continue
+            told.owners[key.key_id] = item.get("key_owner")
             told.users.add((host.directory, key.key_id))
             if all(copy.host is host for copy in step.after.copies if copy.key is key):
                 told.first_users.setdefault(key.key_id, host.name)

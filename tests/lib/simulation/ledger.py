@@ -75,6 +75,8 @@ class Told:
         host_thefts: By the name of each host that was reported as compromised, the IDs of its keys in ``first_users``.
         stolen: The IDs of the keys for which ``compromise`` has succeeded.
         signing: The IDs of the keys that were provisioned for TLS, or refused by the archive because they sign.
+        owners: By key ID, the ``key_owner`` of its item, or None, during the last successful ``provision``.
+        departed: The owners whose departure has succeeded.
         with_owners: The IDs of the keys that people use on their own devices: delivered and imported ones.
     """
 
@@ -86,6 +88,8 @@ class Told:
     host_thefts: dict[str, list[str]] = field(default_factory=dict)
     stolen: set[str] = field(default_factory=set)
     signing: set[str] = field(default_factory=set)
+    owners: dict[str, str | None] = field(default_factory=dict)
+    departed: set[str] = field(default_factory=set)
     with_owners: set[str] = field(default_factory=set)
 
 

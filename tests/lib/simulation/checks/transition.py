@@ -55,6 +55,10 @@ class Transition:
         is_real = not self.run.check_mode and not self.is_mistyped
         return is_real and self.outcome.succeeded and self.run.playbook in playbooks
 
+    def is_skipped(self, item: dict) -> bool:
+        """Return whether the run has told the operator that it skips an item, whose owner has left."""
+        return f"{item['key']} is skipped, because {item.get('key_owner')} has left" in self.outcome.screen
+
     def is_current(self, state: State) -> bool:
         """Return whether no file and no vault object has changed since the run."""
         return state.files == self.after.files and state.vault.objects == self.after.vault.objects

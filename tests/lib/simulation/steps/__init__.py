@@ -6,7 +6,18 @@
 
 from __future__ import annotations
 
-from simulation.steps import agents, events, incidents, inventory, keys, repairs, retention, routine
+from simulation.steps import agents, employees, events, incidents, inventory, keys, repairs, retention, routine
 from simulation.steps.registry import STEPS
 
-__all__ = ["STEPS", "agents", "events", "incidents", "inventory", "keys", "repairs", "retention", "routine"]
+__all__ = [
+    "STEPS",
+    "agents",
+    "employees",
+    "events",
+    "incidents",
+    "inventory",
+    "keys",
+    "repairs",
+    "retention",
+    "routine",
+]

@@ -1,0 +1,52 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Promise 4, for people: a departure ends their certificates for good, and nobody else's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from simulation.checks.transition import Transition, require
+
+
+def check_departure(step: Transition) -> Iterator[str]:
+    """Require that a departure revokes each known certificate of the person, and no other."""
+    owner = step.run.variables.get("keyops_departed_owner")
+    if not owner or step.run.variables.get("keyops_returned") or not step.is_success_of("compromise"):
+        return
+    told = step.ledger.told
+    for key_id, key_owner in told.owners.items():
+        key = step.ledger.keys[key_id]
+        for serial in told.certificates.intersection(key.certificates):
+            if key_owner == owner and key.certificates[serial].not_valid_after_utc > step.world.clock.now():
+                require(serial in step.after.revoked, "4: departure", f"a certificate of {key.name} is still valid")
+                yield "4: a former employee's certificate is revoked"
+            elif key_owner not in (None, owner):
+                require(
+                    not _was_revoked_by_run(step, serial), "4: departure", f"it has revoked {key.name} of {key_owner}"
+                )
+
+
+def _was_revoked_by_run(step: Transition, serial: int) -> bool:
+    """Return whether the run has revoked a certificate. Any CRL also publishes what an unfinished run has recorded."""
+    if serial not in step.after.revoked - step.before.ever_revoked:
+        return False
+    entry = step.after.crl.get_revoked_certificate_by_serial_number(serial)
+    return (step.world.clock.now() - entry.revocation_date_utc).total_seconds() < 30
+
+
+def check_former_employees_get_nothing(step: Transition) -> Iterator[str]:
+    """Require that no run gives a former employee's item a new key or a new certificate."""
+    if step.is_mistyped or step.run.playbook not in ("provision", "rotate", "compromise"):
+        return
+    for host in step.world.hosts:
+        for name, item in host.list_present_items().items():
+            if item.get("key_owner") not in step.ledger.told.departed:
+                continue
+            changed = [
+                path for path in step.list_changed_files() if path.startswith((item["key"], item["certificate"]))
+            ]
+            require(not changed, "4: renewed after departure", f"{name} on {host.name} has changed")
+            yield "4: a former employee's key is not renewed"
