@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.modules.revoked_certificates import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.revoked_certificates import run
@@ -16,6 +18,10 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
-    only_reads_vault = True
     accepts_missing_vault = True
     fails_if_unreachable = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        params = super()._validate_options()
+        self.only_reads_vault = params["days"] is None  # a revocation must work with a read-only vault
+        return params

@@ -14,6 +14,7 @@ version_added: 1.0.0
 description:
   - Compares every archived key with the current recovery agents, and lists pending recovery requests and decisions,
     holds, freezes, deposits, the last drill and the next steps.
+  - Reports the certificates of the inventory's hosts, their services and their CAs, as runs have last recorded them.
   - Runs on the controller, contacts no host, and does not change the vault. A vault server requires the duty
     C(auditor).
   - The module does not fail when a key is not recoverable; check RV(not_recoverable), as the playbook C(status) does.

@@ -44,6 +44,7 @@ options:
     description:
       - The validity period of the certificates that the CA issues.
       - If it is set, the task warns some months before the expiry of the CA's own certificate begins to shorten them.
+        It also records in O(vault) when the CA and its CRL expire, for M(keyops.lifecycle.archive_status).
     type: int
     version_added: 1.1.0
   vault:

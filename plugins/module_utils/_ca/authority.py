@@ -109,13 +109,13 @@ class CertificateAuthority:
         """
         warnings = []
         for path in self._paths:
-            first_to_expire = min(path, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
-            end = _find_end(path)
-            lifetime = end - get_utc_time(first_to_expire, "not_valid_before")
-            notice = min(_EXPIRY_NOTICE, lifetime / 3)
-            if (end - now - notice).days < days:
-                warnings.append(self._describe_expiry(first_to_expire, days, now))
+            if (_find_notice_time(path) - now).days < days:
+                warnings.append(self._describe_expiry(_find_first_to_expire(path), days, now))
         return list(dict.fromkeys(warnings))
+
+    def find_notice_time(self) -> datetime.datetime:
+        """Return the time beyond which a new certificate causes an expiry warning for each of the CA's paths."""
+        return max(_find_notice_time(path) for path in self._paths)
 
     def _describe_expiry(self, certificate: x509.Certificate, days: int, now: datetime.datetime) -> str:
         """Return the consequence of a CA certificate's expiry, and the remedy."""
@@ -222,6 +222,16 @@ class CertificateAuthority:
     def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
         return certificate_signature.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
+
+
+def _find_first_to_expire(path: Sequence[x509.Certificate]) -> x509.Certificate:
+    return min(path, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
+
+
+def _find_notice_time(path: Sequence[x509.Certificate]) -> datetime.datetime:
+    end = _find_end(path)
+    lifetime = end - get_utc_time(_find_first_to_expire(path), "not_valid_before")
+    return end - min(_EXPIRY_NOTICE, lifetime / 3)
 
 
 def _find_start(certificates: Sequence[x509.Certificate]) -> datetime.datetime:

@@ -16,9 +16,10 @@ import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_DER, CRL_PEM, Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 
 _HEAD_SIZE = 4096
 _PEM_BEGIN = b"-----BEGIN X509 CRL-----"
@@ -48,6 +49,22 @@ def read_fresh_next_update(ca: CertificateAuthority, records: Records, days: int
     if issuer.whole == ca.chain[0].subject.public_bytes() and is_fresh(next_update, days):
         return next_update
     return None
+
+
+def describe(ca: CertificateAuthority, records: Records) -> CaDates:
+    """Return when a CA and its CRL expire. An unreadable CRL counts as none; signing the next one reports the cause."""
+    try:
+        _issuer, *encoded_times = _parse_head(_read_head(records, CRL_DER))
+        this_update, next_update = (times.format_time(_parse_time(element)) for element in encoded_times)
+    except (KeyopsError, OSError, ValueError):
+        this_update = next_update = ""
+    return CaDates(
+        id=(ca.build_key_identifier().key_identifier or b"").hex(),
+        not_after=times.format_time(ca.not_after),
+        notice=times.format_time(ca.find_notice_time()),
+        this_update=this_update,
+        next_update=next_update,
+    )
 
 
 def read_issuer(head: bytes) -> bytes | None:

@@ -183,6 +183,16 @@ REVOKED = "signing/revoked/"
 MANAGED_KEYS = "signing/managed/"
 
 
+def observed_keys(host_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of a host's certificates."""
+    return f"signing/installed/{host_digest[:32]}{number:012d}"
+
+
+def observed_ca(ca_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of a CA's dates."""
+    return f"signing/ca/{ca_digest[:32]}{number:012d}"
+
+
 def hold(key_id: str, number: int) -> str:
     """Return the vault path of an entry in the history of a key's legal holds, which forbid destroying its archive."""
     return f"holds/{key_id}/{number}"

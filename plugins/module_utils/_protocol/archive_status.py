@@ -125,6 +125,43 @@ class NextStepRow(TypedDict):
     command: str | None
 
 
+class InstalledRow(TypedDict):
+    """The certificate that a run last saw for a key of a host."""
+
+    host: str
+    key: str
+    key_id: str | None
+    issuer: str | None
+    #: When it or its chain expires.
+    expires: str | None
+    state: str
+    unverified: bool
+
+
+class CaRow(TypedDict):
+    """The issuer of certificates in use."""
+
+    name: str
+    certificate_count: int
+    expires: str | None
+    state: str
+    crl_expires: str | None
+    crl_state: str
+
+
+class CertificateSummary(TypedDict):
+    """The certificates of the inventory's hosts. The lists of certificates have only the first few."""
+
+    counts: dict[str, int]
+    next_to_expire: list[InstalledRow]
+    overdue: list[InstalledRow]
+    unusable: list[InstalledRow]
+    unknown: list[InstalledRow]
+    unverified: list[InstalledRow]
+    cas: list[CaRow]
+    unrecorded_hosts: list[str]
+
+
 class Status(TypedDict):
     """The return value ``status``, in the format ``keyops-status/1``."""
 
@@ -133,6 +170,7 @@ class Status(TypedDict):
     vault: str
     stale: str | None
     counts: KeyCounts
+    certificates: CertificateSummary
     not_recoverable: list[TallyRow]
     written_off: list[TallyRow]
     alarms: list[TallyRow]

@@ -29,5 +29,17 @@ class CrlResult(TypedDict):
     serials: list[str]
 
 
+class CaDates(TypedDict):
+    """When a CA and its CRL expire. The CRL's times are empty if there is none."""
+
+    #: The authority key identifier of its certificates, in hexadecimal.
+    id: str
+    not_after: str
+    #: The CA is due for renewal once a new certificate would last beyond this time.
+    notice: str
+    this_update: str
+    next_update: str
+
+
 #: The relay from the host is ``NOTES_NEEDED``, or the error class to report if a row has failed.
 REVOKE: Step[Notes | None, str, RevocationRow] = Step(None)

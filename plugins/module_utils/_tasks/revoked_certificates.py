@@ -120,6 +120,8 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     days = task.params.get("days")
     if days is not None:
         warnings += ca.list_expiry_warnings(days, times.now())
+        records = Records(task.params["records"], task.params["certificate"], ca.key_id)
+        extra = {**extra, "ca_dates": crl_dates.describe(ca, records)}
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
 
 

@@ -74,6 +74,7 @@ class HostPass:
         stored: By key ID, the digests of the sealed keys that this pass has stored in the vault.
         next_request: What the next call asks of the host in addition to its steps.
         certificates: By key reference, the certificates that the host has returned for ``next_request``.
+        installed: By key reference, the certificates that key_certificate has installed or kept.
     """
 
     def __init__(self, send: SendStep, items: ItemsByModule, expected_locations: list[str]) -> None:
@@ -88,6 +89,7 @@ class HostPass:
         self.stored: dict[str, str] = {}
         self.next_request = BatchRequest(steps=[])
         self.certificates: dict[str, str] = {}
+        self.installed: dict[str, str] = {}
         self._send = send
         self._expected_locations = expected_locations
         self._inspections: dict[str, AnyHostReply] = {}
@@ -104,6 +106,8 @@ class HostPass:
         """Have the host move staged files to their final paths."""
         self.next_request["publish"] = final_paths
         self._send_batch([], {})
+        for staged_path in final_paths.keys() & self.installed.keys():
+            self.installed[final_paths[staged_path]] = self.installed.pop(staged_path)
 
     def take_inspection(self, module: str) -> AnyHostReply | None:
         """Remove and return the read-only report on the host's state that an earlier call fetched for this module.

@@ -42,6 +42,7 @@ class RotationState:
         advice: By key reference, the renewal information of its ACME server.
         sharers: By key ID, the hosts of the play that have or had a key that is not archived.
         service_rows: By key reference, what key_services has reported at the start of the run.
+        undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         instructions: What the operator must do for each successor that this task has left waiting.
     """
@@ -65,6 +66,7 @@ class RotationState:
     sharers: Mapping[str, Sharers] = field(default_factory=dict)
     upkeep: Upkeep = field(default_factory=Upkeep)
     service_rows: dict[str, key_services.Row] = field(default_factory=dict)
+    undeclared: dict[str, str | None] = field(default_factory=dict)
     discarded: set[str] = field(default_factory=set)
     prepared: set[str] = field(default_factory=set)
     switched: set[str] = field(default_factory=set)

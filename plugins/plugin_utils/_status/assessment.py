@@ -53,6 +53,7 @@ class ArchivedKey:
         destruction_decision_id: The ID of the decision under which the key's destruction has begun, if that is
             unfinished.
         new_host: The host that has the key now, if the host in its records was renamed.
+        is_host_retired: Whether the key is without a host because its hosts were retired.
         write_off: The reason of the key's write-off, which counts only while the key cannot be recovered.
         superseded: The numbers of the superseded revisions. They are read only if the key depends on former agents.
     """
@@ -67,6 +68,11 @@ class ArchivedKey:
     new_host: str | None = None
     write_off: str | None = None
     superseded: frozenset[int] = frozenset()
+    is_host_retired: bool = False
+
+    def is_host_missing(self, hosts: Collection[str]) -> bool:
+        """Return whether the key's host has left the inventory without being retired."""
+        return self.is_without_host(hosts) and not self.is_host_retired
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
         """Return whether the key is still archived but belongs to none of these hosts."""

@@ -171,7 +171,7 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
         "holders": [],
         "proven": [],
         "former_quorum": list(assessed.former_quorum),
-        "without_host": key.is_without_host(hosts),
+        "without_host": key.is_host_missing(hosts),
         "holds": list(key.holds),
         "freeze_id": key.freeze.freeze_id if key.freeze else None,
         "deposits": dict(assessed.deposits),

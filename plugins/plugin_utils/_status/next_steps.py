@@ -13,13 +13,14 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    CertificateSummary,
     NextStepRow,
     OpenRow,
     Status,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: How long before an agent's certificate expires its renewal is due.
@@ -50,6 +51,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
 
     steps = list(_recommend_for_keys(survey))
     steps += _recommend_for_alarms(status)
+    steps += _recommend_for_certificates(status["certificates"])
     steps += _recommend_for_former_quorums(status, survey, waiting)
     steps += _recommend_for_requests(status)
     steps += _recommend_for_decisions(status)
@@ -110,6 +112,27 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
             "archive (docs/reference/retention.md)."
         )
         yield _Step(offer(text, "investigate"))
+
+
+def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
+    """Recommend actions for CAs, certificates and services. What is only due is left to the scheduled rotation."""
+    for ca in summary["cas"]:
+        if ca["state"] in ("due", "expired"):
+            text = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
+            yield _Step(f"{text}, and then rotate.", "rotate")
+
+    aims = []
+    if summary["overdue"] or summary["unusable"]:
+        aims.append("replace the certificates that are overdue or unusable")
+    if any(ca["crl_state"] in certificate_states.OVERDUE for ca in summary["cas"]):
+        aims.append("renew the CRL")
+    if summary["unverified"]:
+        aims.append("notify and verify the services")
+    if summary["unknown"]:
+        aims.append("inspect the keys whose certificates are unknown")
+    if aims:
+        text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
+        yield _Step(offer(text, "run", playbook="rotate"), "rotate")
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:

@@ -13,9 +13,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     AgentRow,
+    CaRow,
+    CertificateSummary,
     DecisionRow,
     DepositRow,
     DrillRow,
+    InstalledRow,
     KeyCounts,
     NextStepRow,
     OpenRow,
@@ -25,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     TallyRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
     explain_deposit,
     format_key_count,
@@ -45,6 +49,14 @@ _TEXT_WIDTH = 100
 _COMMAND_PREFIX = "  ansible-playbook "
 _LONG_ID = re.compile(r"\b([0-9a-f]{8})[0-9a-f]{56}\b")
 _PROOF_TEXTS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "proof FAILED {}", "lost": "LOST"}
+_EXPIRY_TEXTS = {
+    "valid": "expires {}",
+    "due": "is DUE and expires {}",
+    "overdue": "is OVERDUE and expires {}",
+    "expired": "EXPIRED {}",
+    "unknown": "not seen",
+    "none": "not issued",
+}
 _AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
@@ -63,6 +75,7 @@ def list_sections(status: Status) -> list[Section]:
         "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
         "Former agents": _format_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
         "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
+        **_describe_certificates(status["certificates"]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
         "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]])
         or ["none open"],
@@ -76,6 +89,45 @@ def list_sections(status: Status) -> list[Section]:
         "Next": _format_next_steps(status["next"]),
     }
     return _clean_sections(sections)
+
+
+def _describe_certificates(summary: CertificateSummary) -> _RawSections:
+    """Return the sections about certificates, their services and their CAs."""
+    counts = summary["counts"]
+
+    def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
+        total = sum(counts[state] for state in states)
+        lines = [f"{row['host']}:{row['key']}: {pattern.format(**row)}" for row in rows]
+        return lines + _format_omitted_count(range(total), len(rows))
+
+    return {
+        "Certificates": _format_certificate_counts(summary),
+        "OVERDUE": format_rows(summary["overdue"], certificate_states.OVERDUE, "{state}, valid until {expires}"),
+        "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
+        "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
+        "Unknown": format_rows(summary["unknown"], ["unknown"], "the key or its certificate was not seen"),
+        "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
+        "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
+    }
+
+
+def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
+    counts = summary["counts"]
+    parts = [f"{counts[state]} {state}" for state in certificate_states.STATES if counts[state]]
+    if not parts:
+        return ["none recorded; the playbooks provision and rotate record them"]
+
+    lines = [f"{', '.join(parts)}, as runs last saw them"]
+    hosts = summary["unrecorded_hosts"]
+    if hosts:
+        lines.append(f"none recorded for {', '.join(_truncate(hosts))}")
+    return lines
+
+
+def _format_ca(row: CaRow) -> str:
+    certificate = _EXPIRY_TEXTS[row["state"]].format(row["expires"])
+    crl = _EXPIRY_TEXTS[row["crl_state"]].format(row["crl_expires"])
+    return f"{row['name']}: certificate {certificate}; CRL {crl}"
 
 
 def _format_key_counts(counts: KeyCounts) -> str:

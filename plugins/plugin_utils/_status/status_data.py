@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     AgentRow,
+    CertificateSummary,
     DepositRow,
     KeyCounts,
     LetterRow,
@@ -26,7 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roste
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, next_steps
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+    certificate_states,
+    explanations,
+    next_steps,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.activity import Activity, read_activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     ABSENT,
@@ -44,7 +49,12 @@ _MAX_EXAMPLES = 3
 
 
 def read_status(
-    vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str], inventory: Sequence[str]
+    vault: Vault,
+    survey: Survey,
+    events: Sequence[Event],
+    hosts: Collection[str],
+    inventory: Sequence[str],
+    certificates: CertificateSummary | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -53,6 +63,7 @@ def read_status(
         events: The entries of the event log; at least those that ``activity.read_events`` returns.
         hosts: All hosts in the inventory.
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
+        certificates: The summary of the hosts' certificates, if the caller has already read it.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -63,7 +74,7 @@ def read_status(
 
     unrecoverable = [item for item in archived if item.needs_attention]
     at_risk = [item for item in archived if item.risks]
-    hostless = [item for item in archived if item.key.is_without_host(hosts) and not item.is_written_off]
+    hostless = [item for item in archived if item.key.is_host_missing(hosts) and not item.is_written_off]
     retirements = revision_retirement.read(vault, find_obsolete(vault, survey), roster)
     waiting = [retirement for retirement in retirements if retirement.is_waiting]
     alarm_reasons = read_alarms(vault, survey, events)
@@ -74,6 +85,7 @@ def read_status(
         "vault": vault.address,
         "stale": _explain_stale_vault(vault),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
+        "certificates": certificates or certificate_states.read_report(vault, hosts).summary,
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
         "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),

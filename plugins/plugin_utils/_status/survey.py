@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
     DESTROYED,
@@ -76,6 +76,7 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     keys = list(reader.read_all())
     if hosts and any(key.is_without_host(hosts) for key in keys):
         keys = _resolve_renamed_hosts(vault, keys, hosts)
+        keys = _mark_retired_hosts(vault, keys, hosts)
 
     archived_revisions = (key.revisions for key in keys if not key.is_destroyed)
     roster = read_roster(vault, recovery_groups, archived_revisions)
@@ -118,6 +119,14 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
         else:
             resolved.append(key)
     return resolved
+
+
+def _mark_retired_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:
+    """Return the archived keys, with ``is_host_retired`` set."""
+    last_hosts = {key.key_id: key.revisions[-1].host for key in keys if key.is_without_host(hosts)}
+    states = host_states.read_all(vault, last_hosts.values())
+    retired_ids = {key_id for key_id, host in last_hosts.items() if states[host].state == host_states.RETIRED}
+    return [replace(key, is_host_retired=True) if key.key_id in retired_ids else key for key in keys]
 
 
 def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:

@@ -17,7 +17,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, key_lookup, screen, status_data
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+    activity,
+    certificate_states,
+    key_lookup,
+    screen,
+    status_data,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -47,7 +53,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         matches = key_lookup.find_keys(survey, find) if find else []
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
-        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory)
+        certificates = certificate_states.read_report(task.vault, hosts)
+        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     task.log.remember_head(event_log.read_head(task.vault))
@@ -62,7 +69,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         key_rows: Sequence[protocol.KeyRow] = rows
         if not rows:
             key_rows = [key_lookup.describe_key(item, survey.roster, hosts, alarms) for item in survey.keys.values()]
-        _write(os.path.abspath(dest), {**status, "keys": key_rows}, task.check_mode)
+        _write(os.path.abspath(dest), {**status, "keys": key_rows, "installed": certificates.rows}, task.check_mode)
 
     reported_keys = matches or survey.keys.values()
     return {

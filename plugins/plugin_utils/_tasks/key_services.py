@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation, service_outcomes, service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_outcomes import (
     Notification,
@@ -129,7 +130,24 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
             to_restore[outcome["key"]] = previous
     if to_restore:
         warnings += _restore(task, notification, to_restore)
+    notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
+    warnings += _record_observations(task, notification, notified, to_restore)
     return {"changed": bool(to_restore), "results": rows, "warnings": warnings}
+
+
+def _record_observations(
+    task: _Task, notification: Notification, notified: Collection[str], previous: Mapping[str, protocol.Previous]
+) -> list[str]:
+    """Record for the status which keys the services have loaded and which were restored, and return warnings."""
+    loaded = {*notification["confirmed"], *notification["recovered"]}
+
+    def change(keys: observed_keys.ObservedKeys) -> None:
+        for key in keys.keys() & notified:
+            keys[key].is_pending = key not in loaded
+            if key in previous and key in notification["restored"]:
+                keys[key].set_certificate(observed_keys.read_certificate(previous[key]["certificate"]))
+
+    return observed_keys.update(task.vault, task.host, change)
 
 
 def _record_outcome(

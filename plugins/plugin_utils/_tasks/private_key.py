@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
     SIGNING_USAGES,
     SigningKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
@@ -76,6 +77,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         _write_event(task, reply.results, expected)  # 5
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
         warnings = lost_keys.record_locations(task.vault, task.host, freed, expected)
+        removed = [row["key"] for row in reply.results if row["state"] == "absent"]
+        warnings += observed_keys.forget(task.vault, task.host, removed)
         result = add_warnings(result, warnings)
     if task.vault is not None:
         warnings = _check_bans_and_replacements(task, reply)  # 6

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_cas, revocation_notes
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -35,4 +35,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         distinct_problems = dict.fromkeys(problems)
         message = f"not all certificates are revoked: {'; '.join(distinct_problems)}"
         raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
-    return add_warnings(reply.raw, warnings)
+
+    result = dict(reply.raw)
+    dates = result.pop("ca_dates", None)
+    if not task.check_mode:
+        warnings += observed_cas.record(task.vault, dates)
+    return add_warnings(result, warnings)

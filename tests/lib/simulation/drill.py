@@ -42,12 +42,17 @@ def _copy_scene(world: World) -> Iterator[story.Scene]:
 
 def read_status(world: World) -> dict[str, dict]:
     """Return, by key ID, the rows that the playbook ``status`` writes."""
+    return {row["key_id"]: row for row in read_status_file(world)["keys"]}
+
+
+def read_status_file(world: World) -> dict:
+    """Return all that the playbook ``status`` writes."""
     with _copy_scene(world) as scene:
         path = scene.folder / "status.json"
         variables = {"keyops_vault": {"path": str(scene.vault_path)}, "keyops_status_file": str(path)}
         outcome = playbooks.play(world.build_site(), Run("status", variables))
         assert path.exists(), outcome.message
-        return {row["key_id"]: row for row in json.loads(path.read_text())["keys"]}
+        return json.loads(path.read_text())
 
 
 def can_recover(world: World, key_id: str, owner: str) -> bool:

@@ -17,7 +17,7 @@ from collections.abc import Collection, Sequence
 from typing import ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
@@ -139,6 +140,16 @@ class AuthorityIssuer(Issuer):
             return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
         records = Records(params["records"], params["certificate"], ca.key_id)
         return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records)
+
+    def read_dates(self, playbook_dir: str) -> CaDates | None:
+        if "host" in self.settings:
+            return None
+        try:
+            params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+            ca = ca_settings.load_ca(params)
+        except KeyopsError:  # ``inspect`` reports it
+            return None
+        return crl_dates.describe(ca, Records(params["records"], params["certificate"], ca.key_id))
 
     def renew_crl(self, context: CrlContext) -> str | None:
         if self.needs_crl_task():

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 
@@ -191,6 +192,10 @@ class Issuer(ABC):
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
         """Return when the CA's own certificate expires, if the controller has it, with a warning if that is soon."""
         return IssuerStatus()
+
+    def read_dates(self, playbook_dir: str) -> CaDates | None:
+        """Return when the CA and its CRL expire, if the controller has their files."""
+        return None
 
     def predict_warnings(self, playbook_dir: str) -> list[str]:
         """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""

@@ -10,7 +10,7 @@ raises ``Broken`` through ``require``. The product answers only for what it was 
 
 from __future__ import annotations
 
-from simulation.checks import agents, incidents, messages, remedies, secrets, serving
+from simulation.checks import agents, certificate_status, incidents, messages, remedies, secrets, serving
 
 ALL = (
     messages.check_nothing_is_lost,
@@ -22,6 +22,7 @@ ALL = (
     secrets.check_nothing_leaks,
     secrets.check_passphrases_are_used,
     serving.check_services_after_rotation,
+    certificate_status.check_status_of_certificates,
     incidents.check_compromise,
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,

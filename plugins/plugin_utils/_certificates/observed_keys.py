@@ -1,0 +1,202 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record in the vault which certificate each key of a host had when a run last saw it, for the status.
+
+These are unverified claims of hosts. Nothing but the status depends on them, so a failure to write is only a warning,
+and the next run makes up for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import asdict, dataclass, fields
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FormatError,
+    VaultError,
+    VaultForbidden,
+    VaultReadOnly,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_AUTHORITY_KEY_IDENTIFIER = "2.5.29.35"
+_KEY_IDENTIFIER_TAG = 0x80
+_MAX_IDENTIFIER_SIZE = 64
+
+
+@dataclass(frozen=True)
+class Certificate:
+    """The facts about an installed certificate.
+
+    Attributes:
+        ca_id: Its authority key identifier in hexadecimal, or empty.
+        chain_not_after: When the CA certificates that are installed with it expire, or empty.
+    """
+
+    key_id: str
+    digest: str
+    issuer: str
+    ca_id: str
+    not_before: str
+    not_after: str
+    chain_not_after: str
+
+
+@dataclass
+class ObservedKey:
+    """A key that should have a certificate.
+
+    Attributes:
+        certificate: None if no run has seen one, or the last one found it or its key missing.
+        ahead: The value of ``keyops_rotate_ahead``.
+        is_pending: Its services have not been observed with this certificate.
+    """
+
+    certificate: Certificate | None = None
+    ahead: str = f"{due_dates.DEFAULT_AHEAD.days}d"
+    has_services: bool = False
+    is_pending: bool = False
+
+    def set_certificate(self, certificate: Certificate | None) -> None:
+        """Take over what a certificate file has. If that lacks the chain, keep what is known from another file."""
+        is_same = certificate and self.certificate and certificate.digest == self.certificate.digest
+        if not is_same or (certificate and certificate.chain_not_after):
+            self.certificate = certificate
+
+
+#: By key reference.
+ObservedKeys = dict[str, ObservedKey]
+_KEY_FIELDS = {"certificate": dict, "ahead": str, "has_services": bool, "is_pending": bool}
+_CERTIFICATE_FIELDS = {member.name: str for member in fields(Certificate)}
+
+
+def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:
+    """Return the facts about a PEM certificate with its chain; None if it is unreadable or not that of ``key_id``."""
+    try:
+        installed = issued.read(text, key_id)
+        not_before, not_after = installed.validity
+        certificate = Certificate(
+            key_id=installed.facts.key_id,
+            digest=installed.description["fingerprint"],
+            issuer=installed.description["issuer"],
+            ca_id=_read_ca_id(installed.facts.der),
+            not_before=times.format_time(not_before),
+            not_after=times.format_time(not_after),
+            chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
+        )
+    except (CertificateRefused, FormatError):
+        return None
+    return certificate if key_id in (None, certificate.key_id) else None
+
+
+def _read_ca_id(certificate: bytes) -> str:
+    """Return the keyIdentifier of a certificate's issuer (RFC 5280 section 4.2.1.1), or "" if it has none."""
+    extensions = certificate_parts.read(certificate, tolerant=True).extensions or {}
+    if _AUTHORITY_KEY_IDENTIFIER not in extensions:
+        return ""
+    for element in der.read_sequence(extensions[_AUTHORITY_KEY_IDENTIFIER]):
+        if element.tag == _KEY_IDENTIFIER_TAG:
+            return element.body[:_MAX_IDENTIFIER_SIZE].hex()
+    return ""
+
+
+def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, ObservedKeys]:
+    """Return the recorded keys of each host."""
+    hosts_by_digest = {notes.hash_host(host): host for host in hosts}
+    tables = journal.read(vault, paths.observed_keys, hosts_by_digest)
+    return {hosts_by_digest[digest]: _parse_table(table) for digest, table in tables.items()}
+
+
+def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None]) -> list[str]:
+    """Have ``change`` edit a host's recorded keys, and store the difference. Return a warning if that fails."""
+    if vault is None or isinstance(vault, EmptyVault):
+        return []
+
+    def revise(table: journal.Table) -> journal.Entries:
+        keys = _parse_table(table)
+        change(keys)
+        if keys and not table.since:  # a first run for some keys must not hide that the others are unknown
+            keys = {key: ObservedKey() for key in managed_keys.find_undeclared(vault, host, keys)}
+            change(keys)
+        return {key: _dump(observed) for key, observed in keys.items()}
+
+    try:
+        journal.update(vault, paths.observed_keys, notes.hash_host(host), revise)
+    except VaultReadOnly as error:
+        return [_explain_failure(host, error)]
+    except VaultForbidden:
+        return []  # as for the duty restorer. Provisioning warns if the archiver lacks this right
+    except VaultError as error:
+        return [_explain_failure(host, error)]
+    return []
+
+
+def _explain_failure(host: str, error: VaultError) -> str:
+    return f"the status may be out of date for {host} until the playbook rotate records its certificates: {error}"
+
+
+def forget(vault: Vault | None, host: str, removed: Collection[str]) -> list[str]:
+    """Record that keys were removed on purpose, and return warnings."""
+
+    def change(keys: ObservedKeys) -> None:
+        for key in removed:
+            keys.pop(key, None)
+
+    return update(vault, host, change) if removed else []
+
+
+def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, str]) -> list[str]:
+    """Record the PEM certificates that were installed for recorded keys, and return warnings."""
+
+    def change(keys: ObservedKeys) -> None:
+        for key in keys.keys() & texts.keys():
+            keys[key].certificate = read_certificate(texts[key])
+            keys[key].is_pending = keys[key].has_services
+
+    return update(vault, host, change) if texts else []
+
+
+def _dump(observed: ObservedKey) -> dict[str, Any]:
+    members = asdict(observed)
+    members["certificate"] = members["certificate"] or {}
+    return members
+
+
+def _parse_table(table: journal.Table) -> ObservedKeys:
+    keys = {}
+    for key, members in table.entries.items():
+        try:
+            keys[key] = _parse_key(members)
+        except FormatError:
+            keys[key] = ObservedKey()  # the status reports it as unknown
+    return keys
+
+
+def _parse_key(members: Mapping[str, Any]) -> ObservedKey:
+    canonical.check_fields(members, _KEY_FIELDS, "a key")
+    if not times.is_period(members["ahead"]):
+        raise FormatError("ahead is not a period")
+    certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
+    return ObservedKey(certificate, members["ahead"], members["has_services"], members["is_pending"])
+
+
+def _parse_certificate(members: Mapping[str, str]) -> Certificate:
+    canonical.check_fields(members, _CERTIFICATE_FIELDS, "a certificate")
+    certificate = Certificate(**members)
+    check_digest(certificate.key_id)
+    check_digest(certificate.digest)
+    for time in (certificate.not_before, certificate.not_after, certificate.chain_not_after or certificate.not_after):
+        times.parse(time)
+    return certificate

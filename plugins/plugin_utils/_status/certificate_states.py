@@ -1,0 +1,200 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Evaluate the certificates and CAs that runs have recorded in the vault. What none has seen is ``unknown``."""
+
+from __future__ import annotations
+
+import datetime
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+    CaRow,
+    CertificateSummary,
+    InstalledRow,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    due_dates,
+    observed_cas,
+    observed_keys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+    Certificate,
+    ObservedKey,
+    ObservedKeys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
+    Criteria,
+    InstalledCertificate,
+    KeyOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The states of certificates, grouped as the summary lists them.
+IN_TIME = ("valid", "due")
+OVERDUE = ("overdue", "expired")
+UNUSABLE = ("banned", "revoked", "replaced")
+UNKNOWN = "unknown"
+#: The host is retired or compromised, or the key's owner has left. Nothing is to be renewed.
+WITHDRAWN = "withdrawn"
+STATES = (*IN_TIME, *OVERDUE, *UNUSABLE, UNKNOWN, WITHDRAWN)
+_MAX_EXAMPLES = 3
+
+
+@dataclass(frozen=True)
+class CertificateReport:
+    """All recorded certificates, in the order of their expiry, and their summary."""
+
+    rows: list[InstalledRow]
+    summary: CertificateSummary
+
+
+def read_report(vault: Vault, hosts: Collection[str]) -> CertificateReport:
+    """Evaluate what the vault has about the certificates of these hosts."""
+    now = times.now()
+    keys_by_host = observed_keys.read_all(vault, hosts)
+    standing = _Standing(vault, keys_by_host)
+    rows = []
+    in_use = []
+    unrecorded = []
+    for host, keys in sorted(keys_by_host.items()):
+        if not keys and host != "localhost" and host not in standing.out_of_service:
+            unrecorded.append(host)
+        for key, observed in sorted(keys.items()):
+            state = standing.find_state(host, observed.certificate) or _evaluate_dates(observed, now)
+            rows.append(_describe(host, key, observed, state))
+            if observed.certificate and state != WITHDRAWN:
+                in_use.append(observed.certificate)
+
+    rows.sort(key=lambda row: row["expires"] or "")
+    return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded))
+
+
+class _Standing:
+    """What the vault notes about the recorded keys and their hosts, apart from dates."""
+
+    def __init__(self, vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> None:
+        certificates = []
+        replacement_paths = []
+        for host, keys in keys_by_host.items():
+            own = [observed.certificate for observed in keys.values() if observed.certificate]
+            certificates += own
+            replacement_paths += [key_notes.build_replacement_path(item.key_id, host) for item in own]
+
+        states = host_states.read_all(vault, keys_by_host)
+        key_ids = {certificate.key_id for certificate in certificates}
+        self.out_of_service = {host for host, state in states.items() if state.is_out_of_service}
+        self._banned = bans.find(vault, key_ids)
+        self._revoked = key_notes.find_revoked(vault, [certificate.digest for certificate in certificates])
+        self._replacement_paths = vault.exists(replacement_paths)
+
+    def find_state(self, host: str, certificate: Certificate | None) -> str | None:
+        """Return the state of a certificate whose dates do not matter; None if they do."""
+        if host in self.out_of_service:
+            return WITHDRAWN
+        if certificate is None:
+            return None
+        if certificate.key_id in self._banned:
+            return "banned"
+        if certificate.digest in self._revoked:
+            return "revoked"
+        if key_notes.build_replacement_path(certificate.key_id, host) in self._replacement_paths:
+            return "replaced"
+        return None
+
+
+def _parse_dates(certificate: Certificate) -> InstalledCertificate:
+    chain_not_after = times.parse(certificate.chain_not_after) if certificate.chain_not_after else None
+    return InstalledCertificate(
+        times.parse(certificate.not_before), times.parse(certificate.not_after), chain_not_after
+    )
+
+
+def _evaluate_dates(observed: ObservedKey, now: datetime.datetime) -> str:
+    if observed.certificate is None:
+        return UNKNOWN
+    dates = _parse_dates(observed.certificate)
+    if dates.end <= now:
+        return "expired"
+    criteria = Criteria(now, due_dates.read_ahead(observed.ahead, now))
+    reasons = list(due_reasons.find_certificate_reasons(KeyOptions(key=""), dates, criteria))
+    if any(reason.is_overdue for reason in reasons):
+        return "overdue"
+    return "due" if reasons else "valid"
+
+
+def _describe(host: str, key: str, observed: ObservedKey, state: str) -> InstalledRow:
+    row = InstalledRow(host=host, key=key, key_id=None, issuer=None, expires=None, state=state, unverified=False)
+    if observed.certificate:
+        row["key_id"] = observed.certificate.key_id
+        row["issuer"] = observed.certificate.issuer
+        row["expires"] = times.format_time(_parse_dates(observed.certificate).end)
+        row["unverified"] = observed.is_pending and state != WITHDRAWN
+    return row
+
+
+def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: datetime.datetime) -> list[CaRow]:
+    """Describe the issuers of these certificates, beginning with those whose dates are known."""
+    by_ca: dict[tuple[str, str], list[Certificate]] = {}
+    for certificate in certificates:
+        by_ca.setdefault((certificate.issuer, certificate.ca_id), []).append(certificate)
+    dates_by_id = observed_cas.read_all(vault, {ca_id for _name, ca_id in by_ca if ca_id})
+
+    rows = []
+    for (name, ca_id), issued in sorted(by_ca.items()):
+        row = CaRow(
+            name=name, certificate_count=len(issued), expires=None, state=UNKNOWN, crl_expires=None, crl_state=UNKNOWN
+        )
+        dates = dates_by_id.get(ca_id)
+        if dates:
+            row["expires"] = dates["not_after"]
+            row["state"] = _evaluate_ca(dates, issued, now)
+            row["crl_expires"] = dates["next_update"] or None
+            row["crl_state"] = _evaluate_crl(dates, now)
+        rows.append(row)
+    return sorted(rows, key=lambda row: row["state"] == UNKNOWN)
+
+
+def _evaluate_ca(dates: CaDates, issued: Iterable[Certificate], now: datetime.datetime) -> str:
+    """Return a CA's state. It is due when rotations warn of its expiry."""
+    if times.parse(dates["not_after"]) <= now:
+        return "expired"
+    lifetime = max(period.not_after - period.not_before for period in map(_parse_dates, issued))
+    return "due" if (times.parse(dates["notice"]) - now).days < lifetime.days else "valid"
+
+
+def _evaluate_crl(dates: CaDates, now: datetime.datetime) -> str:
+    if not dates["next_update"]:
+        return "none"
+    end = times.parse(dates["next_update"])
+    if end <= now:
+        return "expired"
+    overdue_time = due_dates.compute_overdue_time(times.parse(dates["this_update"]), end, due_dates.DEFAULT_AHEAD)
+    return "overdue" if overdue_time <= now else "valid"
+
+
+def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[str]) -> CertificateSummary:
+    def select(states: Collection[str]) -> list[InstalledRow]:
+        return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
+
+    unverified = [row for row in rows if row["unverified"]]
+    found = Counter(row["state"] for row in rows)
+    counts = {state: found[state] for state in STATES}
+    counts["unverified"] = len(unverified)
+    return CertificateSummary(
+        counts=counts,
+        next_to_expire=select(IN_TIME),
+        overdue=select(OVERDUE),
+        unusable=select(UNUSABLE),
+        unknown=select([UNKNOWN]),
+        unverified=unverified[:_MAX_EXAMPLES],
+        cas=cas,
+        unrecorded_hosts=unrecorded,
+    )

@@ -1,0 +1,117 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep a changing table in the create-only vault, as a numbered series of notes (docs/formats.md, "Journals").
+
+- A note has the entries that have changed, and the number ``since`` from which the notes give the whole table.
+- Every few notes, a writer restates the table and advances ``since``. Readers skip all earlier notes.
+- A writer creates the number after the last one that it has read, or starts again. So no concurrent change is lost.
+- A table with a damaged note is empty, because any of its entries may be out of date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-journal/1"
+_FIELDS = {"created": str, "since": int, "entries": list}
+_ENTRY_FIELDS = {"name": str, "value": dict}
+_MAX_ENTRIES_PER_NOTE = 100
+#: A table is restated once it takes more than one note for this many entries. So a small one always takes one.
+_MIN_ENTRIES_PER_NOTE = 25
+
+#: JSON objects by name. In a note, an empty object removes its entry.
+Entries = Mapping[str, Mapping[str, Any]]
+
+
+@dataclass(frozen=True)
+class Table:
+    """The result of the notes from ``since`` to ``last``. Without valid notes, ``since`` is 0."""
+
+    entries: Entries = field(default_factory=dict)
+    since: int = 0
+    last: int = 0
+
+
+def read(vault: Vault, path_of: numbered.PathBuilder, names: Iterable[str]) -> dict[str, Table]:
+    """Return the present table of each series, by its name."""
+    ends = numbered.find_ends(vault, path_of, names)
+    last_notes = vault.read(path_of(name, end) for name, end in ends.items() if end)
+    tables = {}
+    for name, end in ends.items():
+        try:
+            since, last_entries = _parse(last_notes.get(path_of(name, end), b""), end)
+            earlier_paths = [path_of(name, number) for number in range(since, end)]
+            earlier_notes = vault.read(earlier_paths)
+            entries: dict[str, Mapping[str, Any]] = {}
+            for path in earlier_paths:
+                _since, changes = _parse(earlier_notes.get(path, b""), end)
+                entries.update(changes)
+        except FormatError:
+            tables[name] = Table(last=end)
+            continue
+        entries.update(last_entries)
+        tables[name] = Table({key: value for key, value in entries.items() if value}, since, end)
+    return tables
+
+
+def update(vault: Vault, path_of: numbered.PathBuilder, name: str, revise: Callable[[Table], Entries]) -> None:
+    """Replace a table's entries with what ``revise`` returns for it. Nothing is written if they are the same."""
+    table = read(vault, path_of, [name])[name]
+    while True:
+        notes = enumerate(_build_notes(table, revise(table)), start=table.last + 1)
+        for number, content in notes:
+            if not vault.create({path_of(name, number): content}):
+                break
+        else:
+            return
+
+        table = read(vault, path_of, [name])[name]
+        if table.last < number:
+            raise VaultError(f"{path_of(name, number)} was deleted; see docs/reference/vault.md to restore it")
+
+
+def _build_notes(table: Table, wanted: Entries) -> list[bytes]:
+    """Return the notes that turn a table into the wanted one. The table is valid after each of them."""
+    changes = {}
+    for name in table.entries.keys() | wanted.keys():
+        if table.entries.get(name) != wanted.get(name):
+            changes[name] = wanted.get(name, {})
+    if not changes:
+        return []
+
+    first = table.last + 1
+    since = table.since or first
+    restates = first - since >= len(wanted) // _MIN_ENTRIES_PER_NOTE
+    if restates:
+        changes.update(wanted)
+
+    rows = [{"name": name, "value": changes[name]} for name in sorted(changes)]
+    created = times.format_time(times.now())
+    notes = []
+    for start in range(0, len(rows), _MAX_ENTRIES_PER_NOTE):
+        end = start + _MAX_ENTRIES_PER_NOTE
+        if restates and end >= len(rows):
+            since = first
+        notes.append(
+            canonical.dumps({"format": _FORMAT, "created": created, "since": since, "entries": rows[start:end]})
+        )
+    return notes
+
+
+def _parse(content: bytes, last: int) -> tuple[int, Entries]:
+    """Return a note's ``since`` and entries, or raise FormatError."""
+    note = canonical.load_object(content, _FORMAT, _FIELDS)
+    if not 1 <= note["since"] <= last:
+        raise FormatError(f"{_FORMAT}: since is not the number of a note")
+    for row in note["entries"]:
+        canonical.check_fields(row, _ENTRY_FIELDS, _FORMAT)
+    return note["since"], {row["name"]: row["value"] for row in note["entries"]}
