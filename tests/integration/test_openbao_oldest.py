@@ -14,6 +14,8 @@ from local_play import Controller
 from openbao_cluster import Cluster, wait
 from openbao_duties import Server
 from outside import key_id
+from simulation import pki
+from simulation.clock import RealClock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -44,10 +46,10 @@ def test_a_key_is_recovered(scene: story.Scene, vaults: dict[str, dict]) -> None
     lost = scene.generate(host)
     scene.archive(host, vault=vaults["archiver"])
     (host.folder / "mail.key").unlink()
-    request = scene.ask(host, [lost], vault=vaults["restorer"])
+    request = scene.ask(host, [f"{lost[:16]}..."], vault=vaults["restorer"])
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request, "mail1", vault=vaults[agent.name])
-    scene.recover(host, request, lost, vault=vaults["restorer"])
+    scene.recover(host, request[:8], lost[:16], vault=vaults["restorer"])
     assert key_id(host.folder / "mail.key") == lost
 
 
@@ -61,6 +63,27 @@ def test_the_status_requires_the_duty_auditor(scene: story.Scene, vaults: dict[s
     assert status["not_recoverable"] == 0 and [row["key_id"] for row in status["results"]] == [archived]
     with pytest.raises(VaultForbidden, match="duty auditor"):
         host.run("archive_status", vault=vaults["archiver"], **options)
+
+
+def test_the_auditor_sees_the_certificates_that_the_archiver_records(
+    scene: story.Scene, vaults: dict[str, dict]
+) -> None:
+    host = scene.machine("web1")
+    host.hosts = ["web1"]
+    ca = pki.Authority(scene.folder / "ca", RealClock())
+    issuer = {"authority": {"key": str(ca.key_path), "certificate": str(ca.certificate_path), "days": 90}}
+    request = {"path": f"{host.folder}/www.csr", "subject": "CN=www.example.com", "extended_key_usage": ["serverAuth"]}
+    item = {"key": f"{host.folder}/www.key", "usage": "authentication", "algorithm": "ec-p256", "request": request}
+    options = {"keys": [item], "issuer": issuer, "vault": vaults["archiver"]}
+    host.run("provisioned_keys", **options)
+    old_id = key_id(host.folder / "www.key")
+    host.run("rotated_keys", key_ids=[old_id[:8]], **options)
+
+    summary = host.run("archive_status", vault=vaults["auditor"], recovery_groups=scene.groups())["status"][
+        "certificates"
+    ]
+    assert summary["next_to_expire"][0]["key_id"] == key_id(host.folder / "www.key") != old_id
+    assert summary["cas"][0]["crl_state"] == "valid"
 
 
 def test_a_run_warns_once(scene: story.Scene, vaults: dict[str, dict]) -> None:

@@ -15,9 +15,9 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
@@ -117,7 +117,7 @@ def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: s
             raise ObjectNotFound(history.explain_unknown_owner(key_owner))
         return history.revisions
 
-    checked_ids = [check_id(key_id, "keys") for key_id in key_ids or ()]
+    checked_ids = [short_ids.require_full_key_id(vault, key_id, "keys") for key_id in key_ids or ()]
     revisions_by_key = records.read_revisions(vault, checked_ids)
     records.require_known(vault, revisions_by_key, "keys")
     return revisions_by_key

@@ -40,7 +40,7 @@ def find_key_reasons(
     options: KeyOptions, host: HostFacts, generated: datetime.datetime | None, criteria: Criteria
 ) -> Iterator[Reason]:
     """Yield the reasons why a key must be replaced, and not only its certificate: by request, age or algorithm."""
-    if host.key_id in criteria.key_ids:
+    if host.key_id and host.key_id.startswith(tuple(criteria.key_ids)):
         yield Reason("its key ID was named")
     if criteria.before and generated and generated < criteria.before:
         yield Reason(f"it was generated before {times.format_time(criteria.before)}")

@@ -136,7 +136,7 @@ class Criteria:
 
     Attributes:
         ahead: The longest time before its expiry at which a certificate or cryptoperiod is due.
-        key_ids: The keys to rotate.
+        key_ids: The IDs of the keys to rotate, or their leading digits.
         before: Keys that were generated before this time are rotated.
         keep: How long a predecessor is kept after its replacement. If empty, only the policy decides.
         compromised: The stolen keys of the present incident. They count as banned, and their copies are removed.

@@ -51,6 +51,8 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         if not item["certificate"] or outcome == "delivered":
             keys.pop(key, None)
             continue
+        if key not in state.inspections.rows and not key.startswith("/"):
+            continue  # a URI that the host has refused may contain a PIN
         if key not in keys:
             new_paths[key] = item["certificate"]
             keys[key] = ObservedKey()

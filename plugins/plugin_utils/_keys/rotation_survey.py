@@ -194,6 +194,7 @@ def _warn_of_undeclared(state: RotationState, certificate_paths: Mapping[str, st
     reply = state.calls.take_reply("undeclared")
     if reply is None:
         reply = state.calls.bind("rotated_keys", [])(CERTIFICATES.name, certificate_paths)
+    state.undeclared = {key: reply.relay.get(key) for key in certificate_paths}
     for key in sorted(certificate_paths.keys() & reply.relay.keys()):
         reasons = due_warnings.describe_if_due(key, reply.relay[key], state.criteria.ahead)
         if reasons == "":

@@ -406,7 +406,7 @@ class _AgendaBuilder:
                 if not has_voted(agent, poll):
                     add_due_letter(self.agenda.due_letters, agent, step, [step.key_id])
 
-            self.agenda.plan.append(f"Unfreezing key {step.key_id[:16]} needs a quorum of its agents.")
+            self.agenda.plan.append(f"Unfreezing key {step.key_id} needs a quorum of its agents.")
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
     def add_due_proofs(self) -> None:

@@ -135,7 +135,7 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
 def list_warnings(reasons: Mapping[str, str]) -> list[str]:
     """Return a warning for each archived encryption key that appears to sign too; ``reasons`` is by key ID."""
     return [
-        f"ALARM: there is evidence that the archived key {key_id[:16]}... signs ({reason}). Anyone who recovers it "
+        f"ALARM: there is evidence that the archived key {key_id} signs ({reason}). Anyone who recovers it "
         "could forge its owner's signatures"
         for key_id, reason in sorted(reasons.items())
     ]

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts i
     InstalledCertificate,
     KeyOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The states of certificates, grouped as the summary lists them.
@@ -91,6 +91,7 @@ class _Standing:
         states = host_states.read_all(vault, keys_by_host)
         key_ids = {certificate.key_id for certificate in certificates}
         self.out_of_service = {host for host, state in states.items() if state.is_out_of_service}
+        self._departed = departures.find_keys(vault, key_ids)
         self._banned = bans.find(vault, key_ids)
         self._revoked = key_notes.find_revoked(vault, [certificate.digest for certificate in certificates])
         self._replacement_paths = vault.exists(replacement_paths)
@@ -101,6 +102,8 @@ class _Standing:
             return WITHDRAWN
         if certificate is None:
             return None
+        if certificate.key_id in self._departed:
+            return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"
         if certificate.digest in self._revoked:

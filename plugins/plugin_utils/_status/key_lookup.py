@@ -39,7 +39,7 @@ _MIN_PREFIX_LENGTH = 6
 
 _EVENTS_PER_BATCH = 200
 #: What may surround pasted hexadecimal digits: openssl's label, separators, and Windows' invisible direction marks.
-_DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f.-]")
+_DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f\u2026.-]")
 
 
 def find_keys(survey: Survey, text: str) -> list[Recoverability]:

@@ -330,7 +330,7 @@ def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
     keys = format_key_count(row["key_count"])
     if held:
         keys += f", {held} held since"
-    return f"{row['id'][:8]} {subject}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
+    return f"{row['id']} {subject}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
 
 
 def _format_decision(row: DecisionRow) -> str:

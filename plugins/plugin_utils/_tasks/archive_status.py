@@ -10,12 +10,18 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ObjectNotFound,
+    OptionError,
+    StateError,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import archive_status as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     activity,
@@ -50,7 +56,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             raise OptionError(
                 "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
             )
-        matches = key_lookup.find_keys(survey, find) if find else []
+        matches = _find_keys(task, survey, find) if find else []
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
         certificates = certificate_states.read_report(task.vault, hosts)
@@ -79,6 +85,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "results": rows,
         "lines": screen.format_keys(rows) if rows else screen.format_summary(status),
     }
+
+
+def _find_keys(task: ControllerTask[protocol.Options], survey: Survey, text: str) -> list[Recoverability]:
+    """Search the archived keys. The error for a signing key's short ID has the full one, which a ban needs."""
+    try:
+        return key_lookup.find_keys(survey, text)
+    except ObjectNotFound as error:
+        key_ids = short_ids.find_key_ids(task.vault, text)
+        if not key_ids:
+            raise
+        raise ObjectNotFound(f"{error}; the signing register has {', '.join(sorted(key_ids))}") from error
 
 
 def _store_index(task: ControllerTask[protocol.Options], index: event_index.EventIndex) -> None:

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest, check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -97,7 +97,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
     The host receives the archive records, encrypted keys and agents' approvals. Its result is returned with added
     warnings.
     """
-    request_id = check_id(request_id, "request_id")
+    task, request_id = key_recovery.expand_request_id(task, request_id)
     with task.log.refusals_recorded("recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
     task, unreadable_files = key_recovery.import_approval_files(task, request_id)

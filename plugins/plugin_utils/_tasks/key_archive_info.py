@@ -21,7 +21,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    freezes,
+    records,
+    short_ids,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -46,8 +51,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     recovery_request = _read_recovery_request(task)
     key_ids = list(recovery_request.key_ids) if recovery_request else _get_selected_key_ids(task)
-    for key_id in key_ids or ():
-        check_id(key_id, "keys")
     if after:
         check_id(after, "after")
 
@@ -77,7 +80,7 @@ def _get_selected_key_ids(task: ControllerTask[protocol.Options]) -> list[str] |
     """Return the key IDs in the option ``keys``, or None if it is not set, which selects all keys."""
     if task.params["keys"] is None:
         return None
-    return [item["key_id"] for item in task.params["keys"]]
+    return [short_ids.expand_key_id(task.vault, item["key_id"], "keys") for item in task.params["keys"]]
 
 
 def _read_recovery_request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
@@ -87,7 +90,7 @@ def _read_recovery_request(task: ControllerTask[protocol.Options]) -> RecoveryRe
         return None
     if task.params["keys"] is not None:
         raise OptionError("request_id: give either keys or request_id, not both")
-    return stored_requests.read_verified(task.vault, check_id(request_id, "request_id"))
+    return stored_requests.read_verified(task.vault, short_ids.expand_request_id(task.vault, request_id))
 
 
 def _get_requested_location(recovery_request: RecoveryRequest | None, key_id: str) -> str | None:

@@ -54,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     certificate_plans,
     issuers,
     issuing,
+    observed_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
@@ -90,12 +91,14 @@ def run(
     task: ControllerTask[protocol.Options],
     inspection: HostReply[None, protocol.InspectionRow] | None = None,
     predicted_keys: Mapping[str, PredictedKey] | None = None,
+    installed: dict[str, str] | None = None,
 ) -> TaskResult:
     """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
         inspection: The host's report of its CSRs and certificates, if the caller has just received it.
         predicted_keys: In check mode, by the path of each CSR that a real run would have written, its key.
+        installed: Receives each key's certificate as PEM, if the caller records them for the status itself.
 
     Raises:
         OptionError: An issuer's settings are malformed; nothing was changed.
@@ -134,12 +137,27 @@ def run(
         plans = _write_certificates(task, plans, warnings)
         if has_new_refusal:
             _log_refusals(task, plans)
+        if installed is None:
+            new = _list_installed([plan for plan in plans if plan.new_certificate])
+            warnings += observed_keys.record_new_certificates(task.vault, task.host, new)
+        else:
+            installed.update(_list_installed(plans))
 
     result = _build_result(task, plans, warnings)
     failure = certificate_failures.summarize(plans)
     if failure:
         raise HostFailed({**result, "failed": True, "msg": failure["message"], "error_class": failure["class"]})
     return result
+
+
+def _list_installed(plans: Sequence[CertificatePlan]) -> dict[str, str]:
+    """Return, by key reference, the certificate that the host has now, as PEM."""
+    installed = {}
+    for plan in plans:
+        certificate = plan.new_certificate or plan.current_certificate
+        if certificate and plan.item["key"]:
+            installed[plan.item["key"]] = certificate.pem
+    return installed
 
 
 def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: int) -> list[protocol.InspectionRow]:

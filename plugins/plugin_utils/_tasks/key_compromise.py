@@ -24,7 +24,6 @@ from dataclasses import replace
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
@@ -33,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     compromise_steps,
@@ -68,7 +67,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
 
     given_certificates = _read_certificate(params["certificate"])
     _refuse_successor(task, given_certificates)
-    named_key_ids = {check_id(key_id, "key_ids") for key_id in params["key_ids"]}
+    named_key_ids = {short_ids.require_full_key_id(task.vault, key_id, "key_ids") for key_id in params["key_ids"]}
     for certificate in given_certificates:
         named_key_ids.add(certificate.key_id)
 

@@ -192,7 +192,7 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
     kept = []
     for row in results:
         if row["state"] not in ("destroyed", "gone"):
-            kept.append(f"{row['key_id'][:16]}... ({row['state']})")
+            kept.append(f"{row['key_id']} ({row['state']})")
     warnings = []
     if kept:
         warnings.append(f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}")

@@ -15,11 +15,11 @@ import os
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -52,9 +53,9 @@ _QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Recover the approved keys on the owner's host, log the recovery, and close the recovery request."""
-    request_id = check_id(task.params["request_id"], "request_id")
+    task, request_id = expand_request_id(task, task.params["request_id"])
     items = _build_items(task, request_id)
-    key_ids = [check_id(item["key_id"], "key_id") for item in items]
+    key_ids = [item["key_id"] for item in items]
     task, file_problems = import_approval_files(task, request_id)
 
     event_keys: list[tuple[str, str]] = []
@@ -88,6 +89,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     ):
         _require_all_recovered(task, reply.results, result)
     return result
+
+
+def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[ControllerTask[_OptionsT], str]:
+    """Return a task whose options and host calls have the full ID of its recovery request, and that ID."""
+    request_id = short_ids.expand_request_id(task.vault, given)
+    if request_id == given:
+        return task, request_id
+    params = task.params.copy()
+    params["request_id"] = request_id
+    return replace(task, params=params, send=partial(task.send, request_id=request_id)), request_id
 
 
 def import_approval_files(
@@ -161,7 +172,9 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
 
     The request is verified against its ID, so the vault cannot omit a key. The host also compares with its own copy.
     """
-    items = list(task.params["keys"] or [])
+    items = [item.copy() for item in task.params["keys"] or ()]
+    for item in items:
+        item["key_id"] = short_ids.expand_key_id(task.vault, item["key_id"], "key_id")
     into = task.params["into"]
     if task.params["keys"] is None and into is None:
         raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")

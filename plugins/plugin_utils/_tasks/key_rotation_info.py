@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -31,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import planned_keys, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import Criteria
@@ -134,6 +133,9 @@ def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[s
     if isinstance(replaced_ids, list):
         known_ids.update(str(key_id) for key_id in replaced_ids)
 
+    for length in {len(key_id) for key_id in key_ids}:  # an ID that the vault lacks may be short
+        known_ids |= {key_id[:length] for key_id in known_ids if key_id}
+
     unknown_ids = [key_id for key_id in key_ids if key_id not in known_ids]
     if unknown_ids and task.vault is not None:
         key_ids_by_path = {}
@@ -178,7 +180,7 @@ def read_criteria(task: _Task) -> Criteria:
     return Criteria(
         now=now,
         ahead=due_dates.read_ahead(params["ahead"], now),
-        key_ids=frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"]),
+        key_ids=frozenset(short_ids.expand_live_key_id(task.vault, key_id, "key_ids") for key_id in params["key_ids"]),
         before=before,
         keep=keep,
         policy=_read_policy(task),

@@ -51,7 +51,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     Options,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    HostFailed,
+    add_warnings,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
     location_notes,
@@ -67,6 +71,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation i
     IsolatedResult,
     PassResult,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.pass_observations import PassObservations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
@@ -105,11 +110,15 @@ def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
     if unfinished:
         result["staged"] = unfinished
     if "certified" in outcome.steps:
+        services = host.take_inspection("key_services")
         will_change = result["changed"] or "waiting" in outcome.steps["certified"]
-        result["services_outdated"] = bool(task.params["serve"]) and (will_change or not _are_services_current(host))
+        result["services_outdated"] = bool(task.params["serve"]) and (
+            will_change or not _are_services_current(services)
+        )
         result["changed_keys"] = _list_changed_keys(result, task.check_mode)
         result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
+        result = add_warnings(result, _record_observations(task, host, outcome, services))
         _record_owners(task, owned, outcome)
 
     if result.get("failed"):
@@ -344,7 +353,9 @@ def _run_certification(task: _Task, host: HostPass, predicted_keys: Mapping[str,
 
     module_task = _build_module_task(task, host, "key_certificate", items)
     inspection = host.take_inspection("key_certificate")
-    result = isolation.capture_failure(lambda: key_certificate.run(module_task, inspection, predicted_keys))
+    result = isolation.capture_failure(
+        lambda: key_certificate.run(module_task, inspection, predicted_keys, host.installed)
+    )
     errors = {}
     rows: list[certificate_protocol.Row] = result.get("results", [])
     for row in rows:
@@ -383,9 +394,8 @@ def _build_module_task(task: _Task, host: HostPass, module: str, items: Sequence
     return replace(task, params=params, send=host.bind(module, items))
 
 
-def _are_services_current(host: HostPass) -> bool:
+def _are_services_current(inspection: AnyHostReply | None) -> bool:
     """Return whether the host last reported that its services have loaded the current keys and certificates."""
-    inspection = host.take_inspection("key_services")
     if inspection is None:
         return False
     relay: UpdateReply = inspection.relay
@@ -433,6 +443,15 @@ def _record_managed_keys(task: _Task) -> list[str]:
             "inventory lacks: run the playbook keyops.lifecycle.vault again, which gives it the right"
         ]
     return []
+
+
+def _record_observations(task: _Task, host: HostPass, outcome: PassResult, services: AnyHostReply | None) -> list[str]:
+    """Record the keys' certificates for the status, and return warnings."""
+    if task.vault is None or task.check_mode:
+        return []
+    service_rows = {row["key"]: row for row in services.results} if services else {}
+    observations = PassObservations(task.params, outcome, host.certificates | host.installed, service_rows)
+    return observations.record(task.vault, task.host, task.playbook_dir)
 
 
 def _update_expected(task: _Task, result: TaskResult) -> _Task:

@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -44,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     freezes,
     key_history,
     records,
+    short_ids,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
@@ -80,7 +80,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         with task.log.refusals_recorded("request", []):
             archived, key_ids, warnings = _select_owner_keys(task.vault, task.params["key_owner"], task.params["email"])
         items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
-    key_ids = [check_id(item["key_id"], "key_id") for item in items]
+    key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
+    items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
     if not key_ids:
         raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
 

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     isolation,
     required_archives,
+    rotation_observations,
     rotation_peers,
     rotation_predictions,
     rotation_preparation,
@@ -81,6 +82,7 @@ def run(task: _Task, peers: Peers | None = None) -> TaskResult:
         changes = add_warnings(rotation_results.build_changes(state), failure.get("warnings", ()))
         raise HostFailed({**failure, **changes})
 
+    state.warnings += rotation_observations.record(state)
     result = rotation_results.build_result(state)
     if result.get("failed"):
         raise HostFailed(result)

@@ -1,0 +1,16 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A simulated world for tests that run the playbooks themselves."""
+
+import pytest
+from simulation import history, runner
+from simulation.clock import Clock
+from simulation.player import playbooks
+
+
+@pytest.fixture(name="simulation")
+def _simulation():
+    with history.create_directory() as directory, runner.start(directory, Clock(), playbooks.play, print) as started:
+        yield started

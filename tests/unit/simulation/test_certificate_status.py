@@ -1,0 +1,133 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbook status reports certificates, services and CAs on a controller that has only the vault."""
+
+from pathlib import Path
+
+import pytest
+from simulation import drill
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+
+def provision(simulation, *names):
+    host = simulation.world.add_host(*names)
+    assert simulation.run(Run("provision")).succeeded
+    return host
+
+
+def read_states(simulation):
+    return {Path(row["key"]).stem: row["state"] for row in drill.read_status_file(simulation.world)["installed"]}
+
+
+def read_summary(simulation):
+    return drill.read_status_file(simulation.world)["certificates"]
+
+
+def show(simulation):
+    outcome = simulation.run(Run("status"))
+    assert outcome.succeeded, outcome.message
+    return outcome.screen
+
+
+@pytest.mark.parametrize("is_ca_on_controller", [True, False])
+def test_a_fleet_with_only_signing_keys_misses_its_rotations(simulation, is_ca_on_controller):
+    world = simulation.world
+    world.is_ca_on_controller = is_ca_on_controller
+    world.variables["keyops_recovery_groups"] = []
+    host = provision(simulation, "api")
+    assert read_summary(simulation)["cas"][0]["crl_state"] == ("valid" if is_ca_on_controller else "unknown")
+    simulation.run(Run("rotate"))
+
+    host.is_reachable = False
+    for days, state in ((59, "valid"), (2, "due"), (15, "overdue"), (15, "expired")):
+        world.clock.advance(days=days)
+        assert read_states(simulation) == {"api": state}
+    screen = show(simulation)
+    assert "api.key: expired" in screen and "CRL EXPIRED" in screen and "keyops.lifecycle.rotate" in screen
+
+    host.is_reachable = True
+    simulation.run(Run("rotate"))
+    screen = show(simulation)
+    assert "1 valid" in screen and "Next to expire" in screen and "nothing to do" in screen
+
+
+def test_the_ca_is_due_when_rotations_warn_of_it(simulation):
+    provision(simulation, "api")
+    for days, is_due in ((549, False), (2, True)):
+        simulation.world.clock.advance(days=days)
+        assert ("no certificate from it lasts longer" in simulation.run(Run("rotate")).screen) == is_due
+        assert ("Renew the certificate of the CA" in show(simulation)) == is_due
+
+    simulation.world.authority.renew()
+    simulation.run(Run("rotate"))
+    assert read_summary(simulation)["cas"][0]["state"] == "valid"
+
+
+def test_a_failed_renewal_is_not_reported_as_healthy(simulation):
+    host = provision(simulation, "www", "mail")
+    simulation.settle()
+    host.set_service_fault("nginx", "ignores")
+    host.set_service_fault("gateway", "fails")
+    simulation.world.clock.advance(days=80)
+    assert not simulation.run(Run("rotate")).succeeded
+
+    summary = read_summary(simulation)
+    assert [row["key"] for row in summary["overdue"]] == [host.items["www"]["key"]], "it was restored"
+    assert [row["key"] for row in summary["unverified"]] == [host.items["mail"]["key"]]
+
+    host.set_service_fault("nginx", "")
+    host.set_service_fault("gateway", "")
+    assert simulation.run(Run("rotate")).succeeded
+    assert read_states(simulation) == {"www": "valid", "mail": "valid"}
+
+
+def test_only_keys_that_are_still_in_use_become_overdue(simulation):
+    host = provision(simulation, "api", "smtp", "www", "shop", "partner")
+    host.items["api"]["state"] = "absent"
+    simulation.run(Run("provision"))
+    Path(host.items.pop("smtp")["key"]).unlink()
+    del host.items["shop"]
+    simulation.run(Run("rotate"))
+    with SqliteVault(str(simulation.world.vault_path)) as vault:
+        bans.add(vault, {simulation.state.find_key(host.items["www"]["key"]).key_id: ""}, "stolen")
+
+    simulation.world.clock.advance(days=80)
+    assert read_states(simulation) == {"www": "banned", "shop": "overdue", "partner": "unknown"}
+
+
+def test_a_key_whose_successor_was_not_recorded_is_not_valid(simulation):
+    key = provision(simulation, "api").items["api"]["key"]
+    switch = {"key": key, "old_key_id": simulation.state.find_key(key).key_id, "key_id": "0" * 64}
+    with SqliteVault(str(simulation.world.vault_path)) as vault:
+        key_notes.add_replacements(vault, "host1", [switch])
+    assert read_states(simulation) == {"api": "replaced"}
+
+
+def test_a_retired_host_is_neither_overdue_nor_missing(simulation):
+    world = simulation.world
+    retired = provision(simulation, "backup")
+    dropped = provision(simulation, "backup")
+    world.add_host()
+    assert simulation.run(Run("retire_host", {"keyops_host": retired.name, "keyops_reason": "sold"})).succeeded
+    world.hosts.remove(dropped)
+    assert [row["text"] for row in drill.read_status_file(world)["without_host"]] == [dropped.name]
+
+    world.hosts.append(retired)
+    world.clock.advance(days=100)
+    summary = read_summary(simulation)
+    assert summary["overdue"] == summary["unusable"] == summary["cas"] == []
+    assert summary["unrecorded_hosts"] == ["host3"]
+
+
+def test_a_refused_uri_is_not_recorded(simulation):
+    host = provision(simulation, "api")
+    host.items["api"]["key"] = "pkcs11:token=a;object=b?module-path=/none.so&pin-value=swordfish"
+    for playbook in ("provision", "rotate"):
+        assert not playbooks.play(simulation.world.build_site(), Run(playbook)).succeeded
+    assert not any(b"swordfish" in content for content in simulation.ledger.observe().vault.objects.values())
