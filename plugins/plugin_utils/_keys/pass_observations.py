@@ -37,10 +37,12 @@ class PassObservations:
 
     def record(self, vault: Vault | None, host: str, playbook_dir: str) -> list[str]:
         """Record the keys, and the CAs that have just certified one. Return warnings."""
-        if not any(item["certificate"] for item in self.params["generate"]):
-            return []
-        warnings = observed_keys.update(vault, host, self._apply)
         certified = self._list_certified()
+        if any(item["certificate"] for item in self.params["generate"]):
+            warnings = observed_keys.update(vault, host, self._apply)
+        else:  # the role certify only installs certificates
+            new = {key: text for key, text in self.certificates.items() if key in certified}
+            warnings = observed_keys.record_new_certificates(vault, host, new)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
         return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 

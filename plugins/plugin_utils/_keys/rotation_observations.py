@@ -51,16 +51,28 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         if not item["certificate"] or outcome == "delivered":
             keys.pop(key, None)
             continue
-        if key not in state.inspections.rows and not key.startswith("/"):
-            continue  # a URI that the host has refused may contain a PIN
-        if key not in keys:
+
+        was_known = key in keys
+        if key not in state.inspections.rows:
+            _apply_uninspected(state, key, keys)
+        elif outcome != "overtaken":
+            _apply_inspection(state, key, keys.setdefault(key, ObservedKey()))
+        if key in keys and not was_known:
             new_paths[key] = item["certificate"]
-            keys[key] = ObservedKey()
-        if key in state.inspections.rows and outcome != "overtaken":
-            _apply_inspection(state, key, keys[key])
 
     if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory
         managed_keys.record(state.vault, state.host, new_paths)
+
+
+def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> None:
+    """Note that a key which has failed needs a certificate, and that one which the run skips on purpose does not."""
+    if not state.progress.is_first or state.criteria.compromised:
+        return
+    if state.progress.of(key).error:
+        if key.startswith("/"):  # a URI that the host has refused may contain a PIN
+            keys.setdefault(key, ObservedKey())
+    elif key in keys and keys[key].certificate is None:
+        del keys[key]
 
 
 def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> None:

@@ -2,6 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+- name: Forget the requests of an earlier use of this role
+  ansible.builtin.set_fact:
+    __keyops_requests_by_owner: []
+
 - name: Check the selection of keys
   ansible.builtin.assert:
     that:

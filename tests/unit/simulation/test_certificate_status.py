@@ -131,3 +131,12 @@ def test_a_refused_uri_is_not_recorded(simulation):
     for playbook in ("provision", "rotate"):
         assert not playbooks.play(simulation.world.build_site(), Run(playbook)).succeeded
     assert not any(b"swordfish" in content for content in simulation.ledger.observe().vault.objects.values())
+
+
+def test_the_certificate_of_an_owner_who_has_left_needs_no_renewal(simulation):
+    provision(simulation, "alice")
+    departure = Run("compromise", {"keyops_departed_owner": "alice@example.com", "keyops_reason": "left"})
+    assert playbooks.play(simulation.world.build_site(), departure).succeeded
+    simulation.world.clock.advance(days=100)
+    assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert read_states(simulation) == {"alice": "withdrawn"}

@@ -87,7 +87,7 @@ def test_a_request_selects_a_station_s_keys_by_email_address(simulation):
     host = simulation.world.add_host("alice", "backup")
     for name, item in host.items.items():
         del item["key_owner"]
-        item["request"]["subject_alt_names"] = [f"email:{name}@example.com"]
+        item["request"]["subject_alt_name"] = [f"email:{name}@example.com"]
     assert simulation.run(Run("provision")).succeeded
 
     outcome = simulation.run(Run("request", {**REQUEST, "keyops_request_email": "alice@example.com"}))
