@@ -6,6 +6,8 @@
   keyops.lifecycle.provisioned_keys:
     keys: "{{ keyops_keys | selectattr('key', 'in', __keyops_provisioned.staged | intersect(__keyops_waiting | map(attribute='declared_key'))) | list }}"
     issuer: "{{ keyops_issuer }}"
+    ahead: "{{ keyops_rotate_ahead }}"
+    notifies: "{{ keyops_rotation_notify is defined }}"
     key_owner: "{{ keyops_key_owner }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
