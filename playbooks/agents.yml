@@ -28,7 +28,7 @@
         destroyer_vault: "{{ keyops_destroyer_vault | default(omit) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
-        letters_dir: "{{ keyops_letters_dir | keyops.lifecycle.controller_path | default(omit) }}"
+        letters_dir: "{{ keyops_letters_dir | default(omit) }}"
         unfreeze: "{{ keyops_unfreeze | default(omit) }}"
         write_off: "{{ keyops_write_off | default(omit) }}"
         reason: "{{ keyops_reason | default(omit) }}"

@@ -46,7 +46,9 @@
 
     - name: Verify and preview the recovery request
       keyops.lifecycle.recovery_approval: &approval
-        vault: "{{ {'backend': 'request_file', 'path': keyops_request_file} if keyops_request_file is defined else lookup('keyops.lifecycle.vault', 'agent') }}"
+        vault: >-
+          {{ {'backend': 'request_file', 'path': keyops_request_file | keyops.lifecycle.controller_path} if keyops_request_file is defined
+             else lookup('keyops.lifecycle.vault', 'agent') }}
         request_id: "{{ keyops_request_id }}"
         expected_owner: "{{ keyops_expected_owner }}"
         agent: "{{ keyops_agent }}"

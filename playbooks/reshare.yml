@@ -53,7 +53,7 @@
         new_group:
           name: "{{ keyops_group }}"
           threshold: "{{ keyops_new_threshold }}"
-          agents: "{{ lookup('keyops.lifecycle.agents', keyops_new_agents | keyops.lifecycle.controller_path) }}"
+          agents: "{{ lookup('keyops.lifecycle.agents', keyops_new_agents) }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
@@ -89,7 +89,7 @@
         __keyops_preview.results | selectattr('changed') | length > 0 and not (keyops_hand_over_without_asking | default(false) | bool)
       vars:
         __keyops_new_names: >-
-          {{ lookup('keyops.lifecycle.agents', keyops_new_agents | keyops.lifecycle.controller_path) | map(attribute='name') }}
+          {{ lookup('keyops.lifecycle.agents', keyops_new_agents) | map(attribute='name') }}
         __keyops_owners: "{{ __keyops_preview.results | map(attribute='key_owner') | unique | sort }}"
 
     - name: Check the agent's confirmation

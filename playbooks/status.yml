@@ -27,7 +27,7 @@
         vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=groups['all']) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         find: "{{ keyops_find | default(omit) }}"
-        dest: "{{ keyops_status_file | keyops.lifecycle.controller_path | default(omit) }}"
+        dest: "{{ keyops_status_file | default(omit) }}"
       register: __keyops_status
 
     - name: Show the status

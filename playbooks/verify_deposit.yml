@@ -37,7 +37,7 @@
     - name: Verify the deposit, and sign the receipt
       keyops.lifecycle.deposit_verification:
         vault:
-          path: "{{ keyops_deposit_file }}"
+          path: "{{ keyops_deposit_file | keyops.lifecycle.controller_path }}"
         depositor_certificate: >-
           {{ lookup('ansible.builtin.file', keyops_depositor_certificate | keyops.lifecycle.controller_path) }}
         receipt: "{{ keyops_deposit_receipt }}"

@@ -15,5 +15,6 @@ class ActionModule(VaultInfoAction):
     """Report whether archived keys can be recovered today."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("dest",)
     process = staticmethod(run)
     presumes_vault = False

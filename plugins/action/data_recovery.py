@@ -15,4 +15,5 @@ class ActionModule(LifecycleAction):
     """Decrypt S/MIME messages, mailboxes and CMS files."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("agent_files",)
     process = staticmethod(run)

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Ask the agents of archived keys for a decision."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("signing_key",)
     recorded = ("decision_id",)
     process = staticmethod(run)
     vault_required = True

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Verify and store an escrow agency's receipt for a deposit."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("receipt",)
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Verify a deposit, and sign a receipt."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("signing_key", "receipt")
     recorded = ("digest",)
     process = staticmethod(run)
     vault_required = True

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Write a deposit for an escrow agency."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("signing_key", "dest")
     recorded = ("digest",)
     process = staticmethod(run)
     vault_required = True

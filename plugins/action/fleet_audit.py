@@ -25,6 +25,7 @@ class ActionModule(LifecycleAction):
     """Audit the private keys of all hosts."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("outcome_dir",)
     _requires_connection = False
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:

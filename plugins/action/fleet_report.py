@@ -15,5 +15,6 @@ class ActionModule(LifecycleAction):
     """Write the last audit as an HTML report, SARIF and Prometheus metrics."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("audit_dir", "report_dir", "metrics_file")
     process = staticmethod(run)
     _requires_connection = False

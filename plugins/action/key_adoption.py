@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Write a host's existing keys as keyops_keys, for review."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("adopt_dir",)
     process = staticmethod(run)
     _requires_connection = False
     accepts_missing_vault = True

@@ -25,6 +25,7 @@ class ActionModule(LifecycleAction):
     """Ban compromised keys and report the remaining steps."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("certificate", "dest")
     vault_required = True
     _requires_connection = False
 

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Destroy archived keys after their recovery agents have approved."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("certificate", "signing_key")
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

@@ -16,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Archive the encryption keys in a directory of PKCS#12 files, for many owners."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("report",)
     process = staticmethod(run)
     vault_guard = VaultGuard
     vault_required = True

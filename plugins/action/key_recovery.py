@@ -15,5 +15,6 @@ class ActionModule(LifecycleAction):
     """Recover archived keys on their owner's host."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("agent_files",)
     process = staticmethod(run)
     vault_required = True

@@ -17,6 +17,7 @@ class ActionModule(LifecycleAction):
     """Converge the archive to the inventory's recovery groups."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("letters_dir",)
     process = staticmethod(run)
     recorded = ("codes",)
     vault_required = True

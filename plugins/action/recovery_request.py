@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Request the recovery of archived keys."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("agent_files",)
     recorded = ("request_id",)
     process = staticmethod(run)
     vault_required = True

@@ -15,6 +15,7 @@ class ActionModule(LifecycleAction):
     """Merge agents' signed statements from a copy of the vault."""
 
     argument_spec = ARGUMENT_SPEC
+    path_options = ("copy",)
     process = staticmethod(run)
     vault_required = True
     _requires_connection = False

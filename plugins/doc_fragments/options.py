@@ -51,7 +51,7 @@ options:
 options:
   agent_files:
     description:
-      - Absolute path of a directory on the controller, for recovery agents who cannot reach the vault.
+      - Path of a directory on the controller, for recovery agents who cannot reach the vault.
       - M(keyops.lifecycle.recovery_request) writes a C(*.request) file there for each agent. The agent uses it to
         approve, and returns a C(*.approval) file, which you put in the same directory. The modules that recover keys
         read all of these files.

@@ -19,6 +19,12 @@ options:
     description: The path.
     type: str
     required: true
+  search_path:
+    description:
+      - C(ansible_search_path), for a file that Ansible searches for. The path is returned as it is if the file exists
+        in one of your roles or next to your playbook, or does not exist in the working directory.
+    type: list
+    elements: str
 """
 
 EXAMPLES = r"""
@@ -33,7 +39,7 @@ _value:
   type: str
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from ansible.errors import AnsibleFilterError
 
@@ -41,11 +47,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 
 
-def resolve_path(value: object) -> object:
+def resolve_path(value: object, search_path: Sequence[str] | None = None) -> object:
     """Return the absolute path. Any other type is left to the filter ``default``, or to the module's validation."""
     if not isinstance(value, str):
         return value
     try:
+        if search_path is not None:
+            return controller_paths.resolve_searched(value, search_path)
         return controller_paths.resolve(value)
     except OptionError as error:
         raise AnsibleFilterError(str(error)) from None

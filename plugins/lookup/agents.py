@@ -19,7 +19,7 @@ description:
     add it.
 options:
   _terms:
-    description: Absolute path of the directory.
+    description: The directory.
     type: list
     elements: path
     required: true
@@ -48,6 +48,8 @@ import yaml
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
 
 
@@ -58,7 +60,7 @@ class LookupModule(LookupBase):
         self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any
     ) -> list[list[dict[str, Any]]]:
         """Return one list of recovery agents for each directory in ``terms``, which has one YAML file per agent."""
-        return [_read_agents(Path(term)) for term in terms]
+        return [_read_agents(Path(controller_paths.resolve(str(term)))) for term in terms]
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:

@@ -41,7 +41,7 @@ options:
     type: str
     default: 7d
   signing_key:
-    description: Absolute path of the key that signs the decision, on this machine. It must not be an agent's.
+    description: Path of the key that signs the decision, on this machine. It must not be an agent's.
     type: str
     required: true
   signing_key_passphrase:

@@ -16,7 +16,7 @@ description:
     revision is not in that deposit, or that the current escrow agents cannot decrypt with it.
 options:
   receipt:
-    description: Absolute path of the receipt on the controller.
+    description: Path of the receipt on the controller.
     type: path
     required: true
   certificate:

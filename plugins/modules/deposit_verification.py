@@ -21,11 +21,11 @@ options:
     type: str
     required: true
   receipt:
-    description: Absolute path of the receipt.
+    description: Path of the receipt.
     type: path
     required: true
   signing_key:
-    description: Absolute path of the key that signs the receipt, on this machine.
+    description: Path of the key that signs the receipt, on this machine.
     type: str
     required: true
   signing_key_passphrase:

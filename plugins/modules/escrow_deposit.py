@@ -23,11 +23,11 @@ options:
     type: str
     required: true
   dest:
-    description: Absolute path of the deposit on the controller.
+    description: Path of the deposit on the controller.
     type: path
     required: true
   signing_key:
-    description: Absolute path of the key that signs the manifest of the deposit, on this machine.
+    description: Path of the key that signs the manifest of the deposit, on this machine.
     type: str
     required: true
   signing_key_passphrase:

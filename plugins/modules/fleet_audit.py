@@ -154,7 +154,7 @@ options:
     type: str
   outcome_dir:
     description:
-      - Absolute path of a directory on the controller in which the result (C(audit.json)), its statistics (C(history))
+      - Path of a directory on the controller in which the result (C(audit.json)), its statistics (C(history))
         and the head of the event log (C(head.json)) are saved, readable only by their owner. Heads saved by past audits
         are checked like O(expected_heads), unless they are listed in O(known_lost_heads).
       - If set, the returned result omits C(keys) and includes only the first 100 unaccepted C(findings), because

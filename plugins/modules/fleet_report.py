@@ -18,7 +18,7 @@ description:
   - Each file is written atomically. If a saved audit file is damaged, the error names it.
 options:
   audit_dir:
-    description: The O(keyops.lifecycle.fleet_audit#module:outcome_dir) of the audit, an absolute path.
+    description: The O(keyops.lifecycle.fleet_audit#module:outcome_dir) of the audit.
     type: path
     required: true
   report_dir:

@@ -29,7 +29,7 @@ options:
     type: dict
     required: true
   adopt_dir:
-    description: Absolute path of a directory on the controller. It is created if it is missing.
+    description: Path of a directory on the controller. It is created if it is missing.
     type: path
     required: true
 extends_documentation_fragment:

@@ -41,7 +41,7 @@ options:
     description: The current recovery groups. With O(purpose=protect), proofs of agents listed in C(lost) do not count.
   certificate:
     description:
-      - Absolute path on the controller for a signed certificate of destruction. It names the destroyed keys, the
+      - Path on the controller for a signed certificate of destruction. It names the destroyed keys, the
         decision, what remains of them, and the copies that the event log knows of, such as deposits.
       - Cannot be used with O(purpose=protect), which destroys no key.
     type: path

@@ -23,7 +23,7 @@ description:
 options:
   letters_dir:
     description:
-      - Absolute path of a directory on the controller. Letters are written to its C(outbox). Replies are read from its
+      - Path of a directory on the controller. Letters are written to its C(outbox). Replies are read from its
         C(inbox), and removed once they are stored, stale or duplicates.
       - The default is C(letters) next to a SQLite vault. With a vault server, no files are written by default.
     type: path

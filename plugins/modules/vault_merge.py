@@ -22,7 +22,7 @@ description:
     so the copy can travel over an untrusted channel. Existing objects in the vault are not changed.
 options:
   copy:
-    description: Absolute path of the copy on the controller, a SQLite vault. Required unless something is accepted.
+    description: Path of the copy on the controller, a SQLite vault. Required unless something is accepted.
     type: path
   accept_new_vault:
     description:

@@ -9,16 +9,22 @@ That is this process's working directory. The variable PWD is not used, because 
 
 from __future__ import annotations
 
+import itertools
 import os
+import re
+from collections.abc import Sequence
 from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
+#: A URI, or a pasted key or PIN. Its reader recognizes it, and keeps it out of messages.
+_NOT_A_PATH = re.compile(r"^\s*pkcs11:|^\w+://|pin-value=|-----|\n", re.IGNORECASE)
+
 
 def resolve(path: str) -> str:
-    """Return the absolute form of a path on the controller. An empty value or a PKCS#11 URI is returned as it is."""
+    """Return the absolute form of a path on the controller. An empty value or a URI is returned as it is."""
     path = os.path.expanduser(path)
-    if not path or os.path.isabs(path) or path.lower().startswith("pkcs11:"):
+    if not path or os.path.isabs(path) or _NOT_A_PATH.search(path):
         return path
     try:
         directory = Path.cwd()
@@ -28,4 +34,31 @@ def resolve(path: str) -> str:
     for part in Path(path).parts:
         # After a symbolic link, ".." is the parent of its target.
         directory = directory.resolve().parent if part == ".." else directory / part
+    if path.endswith("/"):
+        return os.path.join(directory, "")
     return str(directory)
+
+
+def resolve_near_playbook(path: str, playbook_dir: str) -> str:
+    """Prefer an existing file in the playbook's directory, for the options where released plays rely on that."""
+    near_playbook = os.path.join(playbook_dir, os.path.expanduser(path))
+    if os.path.lexists(near_playbook):
+        return resolve(near_playbook)
+    return resolve(path)
+
+
+def resolve_searched(path: str, search_path: Sequence[str]) -> str:
+    """Resolve the path of a file that Ansible would search for, unless it finds one or there is none to find."""
+    for directory, subdirectory in itertools.product(search_path, ("", "tasks", "files")):
+        if os.path.exists(os.path.join(directory, subdirectory, path)) and not _is_in_collection(directory):
+            return path
+    resolved = resolve(path)
+    if os.path.exists(resolved):
+        return resolved
+    return path
+
+
+def _is_in_collection(directory: str) -> bool:
+    """Return whether a directory has this collection's own task files, whose names a user's file may share."""
+    collection = Path(__file__).resolve().parents[3]
+    return any(Path(directory).resolve().is_relative_to(collection / name) for name in ("roles", "playbooks"))

@@ -40,7 +40,7 @@ class ControllerTask(Generic[OptionsT_co]):
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
-        playbook_dir: The base directory of relative paths on the controller.
+        playbook_dir: The playbook's directory, in which a CA's files may be.
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
         expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
     """

@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     batch_sizes,
+    controller_paths,
     host_remedies,
     id_file,
     validation,
@@ -141,6 +142,8 @@ class LifecycleAction(ModuleRunner):
     fails_if_unreachable = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
+    #: The options that are paths on the controller. The entry file receives them as absolute paths.
+    path_options: ClassVar[tuple[str, ...]] = ()
 
     #: The play's variables.
     _variables: dict[str, Any]
@@ -381,6 +384,9 @@ class LifecycleAction(ModuleRunner):
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and uses_from_yaml(self._task, "policy", self._variables):
             raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
+        for name in self.path_options:
+            if params[name]:
+                params[name] = controller_paths.resolve(params[name])
         return params
 
     def _open_named_vault(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:

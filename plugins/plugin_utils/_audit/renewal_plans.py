@@ -10,7 +10,6 @@ plan has a step. A whole plan is built only for a key that has a finding, so the
 from __future__ import annotations
 
 import datetime
-import os
 import stat
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -22,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
@@ -208,7 +208,7 @@ class Planner:
             return None
 
         if path not in self._ca_expiry_by_path:
-            full_path = os.path.join(self._playbook_dir, os.path.expanduser(path))
+            full_path = controller_paths.resolve_near_playbook(path, self._playbook_dir)
             self._ca_expiry_by_path[path] = _read_ca_expiry(full_path)
         return self._ca_expiry_by_path[path]
 

@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, validation
 
 
 def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
@@ -31,9 +31,13 @@ def read_ca_options(
     validated, warnings = read_options(_options.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"})
     params = cast(Options, validated)
     if params["certificate"]:
-        params["certificate"] = os.path.join(playbook_dir, params["certificate"])
-    if params["records"]:
-        params["records"] = os.path.join(playbook_dir, params["records"])
+        params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)
+    if params["records"] and not os.path.isabs(params["records"]):
+        params["records"] = controller_paths.resolve_near_playbook(params["records"], playbook_dir)
+        warnings.append(
+            "issuer.authority.records: a run from another directory would not find the CA's records; set it to "
+            f"{params['records']}"
+        )
     return params, warnings
 
 

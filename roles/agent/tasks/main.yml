@@ -8,6 +8,12 @@
     only_if_strict: true
   run_once: true
 
+- name: Require an absolute path for the keys
+  ansible.builtin.assert:
+    that: keyops_agent_dir is match('[/~$]')
+    fail_msg: keyops_agent_dir is relative, so a run from another directory would not find your keys. Set it to an absolute path.
+    quiet: true
+
 - name: Generate the keys
   ansible.builtin.import_tasks: keys.yml
 

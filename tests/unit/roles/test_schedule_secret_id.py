@@ -121,3 +121,11 @@ def test_a_server_that_is_away_fails_no_run(tmp_path: Path) -> None:
 def test_no_credential_goes_in_clear(tmp_path: Path, address: str) -> None:
     place = ScheduledJob(tmp_path, BAO_ADDR=address, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
     assert place.run()[0] == 0 and "the secret ID was not renewed: ValueError" in place.read("log/job/job.log")
+
+
+def test_a_login_that_reads_the_id_from_another_variable_gets_the_renewed_one(tmp_path: Path) -> None:
+    with ScriptedServer(Issuer()) as server:
+        job = ScheduledJob(tmp_path, BAO_ADDR=server.url, BAO_ROLE_ID="role", BAO_SECRET_ID="first", ARCHIVER="first")
+        (tmp_path / "playbook").write_text(job.read("playbook").replace("$BAO_SECRET_ID", "$ARCHIVER"))
+        assert [job.run()[0], job.run()[0]] == [0, 0]
+    assert job.read("used") == "issued1"

@@ -8,7 +8,7 @@
 2. Switch this process to the job's user, permanently.
 3. Check that this user can use the files, the directories and the failure hook.
 4. Check that ansible-playbook finds the job's playbook and its dependencies, with the job's arguments and inventories.
-5. Check that the inventory's vault can be opened, and that the callback plugin writes its statistics.
+5. Check that the inventory's vault accepts the login of the job's duty, and that the callback plugin writes statistics.
 
 A failure raises a Problem that names the cause and the remedy. The test leaves nothing but a failed run's output, in
 the job's log.
@@ -31,6 +31,14 @@ from job_secret_id import apply_renewed_secret_id
 
 #: The time limit in seconds for each of the two test runs.
 TRIAL_TIMEOUT = 300
+#: The duty whose login a playbook uses, if it is not the archiver. The job's variable keyops_duty overrides it.
+DUTIES = {
+    "keyops.lifecycle.audit": "auditor",
+    "keyops.lifecycle.status": "auditor",
+    "keyops.lifecycle.verify_log": "auditor",
+    "keyops.lifecycle.agents": "migrator",
+    "keyops.lifecycle.deposit": "migrator",
+}
 #: The remedy if the collection is not found.
 COLLECTION_REMEDY = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
 #: The line in which Ansible reports an error. Group 1 is a plain message, and group 2 a task's message in JSON.
@@ -61,10 +69,12 @@ def check_job(options: dict, user: str, config_dir: str) -> None:
     if secrets is None:
         secrets = read_secrets(job)
     environment = {**job.options["environment"], **apply_renewed_secret_id(job, secrets)}
+    duty = DUTIES.get(options["playbook"], "archiver")
     with tempfile.TemporaryDirectory(dir=job.directory) as state_dir:
         trial_options = {
             **options,
             "environment": environment,
+            "variables": {"keyops_duty": duty, **options["variables"]},
             "environment_file": "",
             "credential": False,
             "state_dir": state_dir,

@@ -47,11 +47,14 @@ RESTRICTIONS = ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadat
 
 def apply_renewed_secret_id(job: Job, secrets: dict[str, str]) -> dict[str, str]:
     """Return a job's secret environment variables, with the renewed AppRole secret ID, if any, as BAO_SECRET_ID."""
-    renewal_state = read_renewal_state(job, get_vault_variable(secrets, "SECRET_ID"))
+    original_id = get_vault_variable(secrets, "SECRET_ID")
+    renewal_state = read_renewal_state(job, original_id)
     renewed_id = renewal_state.get("secret_id")
     if not renewed_id:
         return secrets
-    return {**secrets, "BAO_SECRET_ID": renewed_id}
+    # A login in keyops_vault may read the same ID from a variable of another name.
+    copies = {name: renewed_id for name, value in secrets.items() if value == original_id}
+    return {**secrets, **copies, "BAO_SECRET_ID": renewed_id}
 
 
 def read_renewal_state(job: Job, original_id: str) -> dict[str, Any]:
