@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 
 import pytest
@@ -84,6 +85,26 @@ def test_the_auditor_sees_the_certificates_that_the_archiver_records(
     ]
     assert summary["next_to_expire"][0]["key_id"] == key_id(host.folder / "www.key") != old_id
     assert summary["cas"][0]["crl_state"] == "valid"
+
+
+def test_the_archiver_compares_and_shares_mail_keys(scene: story.Scene, vaults: dict[str, dict]) -> None:
+    ca = pki.Authority(scene.folder / "mail-ca", RealClock())
+    issuer = {"authority": {"key": str(ca.key_path), "certificate": str(ca.certificate_path)}}
+    options = {"issuer": issuer, "vault": vaults["archiver"], "key_owner": "post", "recovery_groups": scene.groups()}
+    names = ["mx1", "mx2", "mx3"]
+    first, sharer, other = (scene.machine(name) for name in names)
+
+    def provision(host: story.Machine) -> str:
+        host.hosts = names
+        request = {"path": f"{host.folder}/mx.csr", "subject": "CN=mx", "subject_alt_name": ["email:post@example.com"]}
+        item = {"key": f"{host.folder}/mx.key", "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
+        return str(host.run("provisioned_keys", keys=[item], **options).get("warnings"))
+
+    provision(first)
+    shutil.copy(first.folder / "mx.key", sharer.folder)
+    assert "different decryption keys" not in provision(sharer)
+    assert (sharer.folder / "mx.pem").read_bytes() == (first.folder / "mx.pem").read_bytes()
+    assert "mx1 and mx3 have different decryption keys for post@example.com" in provision(other)
 
 
 def test_a_run_warns_once(scene: story.Scene, vaults: dict[str, dict]) -> None:

@@ -193,6 +193,16 @@ def observed_ca(ca_digest: str, number: int) -> str:
     return f"signing/ca/{ca_digest[:32]}{number:012d}"
 
 
+def address_hosts(address_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of an email address's hosts."""
+    return f"signing/address/{address_digest[:32]}{number:012d}"
+
+
+def chosen_certificate(content_digest: str, number: int) -> str:
+    """Return the vault path of a certificate for all hosts of a key."""
+    return f"signing/chosen/{content_digest[:32]}{number:012d}"
+
+
 def hold(key_id: str, number: int) -> str:
     """Return the vault path of an entry in the history of a key's legal holds, which forbid destroying its archive."""
     return f"holds/{key_id}/{number}"

@@ -6,47 +6,23 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    record_missing_library(error)
-
-
-def read(certificate: x509.Certificate) -> list[str]:
-    """Return the addresses in a certificate's subject and alternative names. A malformed part raises its error."""
-    attributes = certificate.subject.get_attributes_for_oid(x509.OID_EMAIL_ADDRESS)
-    addresses = [str(attribute.value) for attribute in attributes]
-    for extension in certificate.extensions:
-        if isinstance(extension.value, x509.SubjectAlternativeName):
-            addresses += extension.value.get_values_for_type(x509.RFC822Name)
-    return addresses
-
-
-def normalize(address: str) -> str:
-    """Return an address in the form in which addresses are compared: mail servers ignore case."""
-    return address.strip().lower()
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 
 
 def collect(revisions: Sequence[Record]) -> set[str]:
     """Return the normalized addresses in all certificates of a key's archive records."""
-    malformed = (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType)
     addresses: set[str] = set()
     for der in _list_certificates(revisions):
-        with contextlib.suppress(*malformed):  # no mail client would encrypt to it
-            certificate = x509.load_der_x509_certificate(der)
-            addresses.update(normalize(address) for address in read(certificate))
+        addresses |= email_addresses.parse(der)
     return addresses
 
 
 def is_certified_for(revisions: Sequence[Record], name: str) -> bool:
     """Return whether a name is an address in a key's certificates. Certificates without its bytes are not parsed."""
-    address = normalize(name)
+    address = email_addresses.normalize(name)
     if "@" not in address or not address.isascii():
         return False
     if not any(address.encode() in der.lower() for der in _list_certificates(revisions)):

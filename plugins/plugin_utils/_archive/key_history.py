@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -54,7 +55,7 @@ class KeyHistory:
         for key_id, revisions in self.revisions.items():
             key_addresses = certificate_addresses.collect(records.list_valid(revisions))
             addresses |= key_addresses
-            if certificate_addresses.normalize(address) in key_addresses:
+            if email_addresses.normalize(address) in key_addresses:
                 selected[key_id] = revisions
         if self.revisions and not selected:
             remedy = offer("look the address up with the playbook status", "correct")

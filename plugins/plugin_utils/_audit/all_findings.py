@@ -120,7 +120,7 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
 
     findings += public_keys.contradictions
     findings += _locate_weak_keys(hosts, all_keys, weaknesses, vault)
-    findings += fleet_findings.find_copies(all_keys)
+    findings += fleet_findings.find_copies(all_keys, vault, signing_key_ids)
     agent_key_ids = agent_findings.collect_agent_key_ids(vault, settings.recovery_groups)
     findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
     findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)

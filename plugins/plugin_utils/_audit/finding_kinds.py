@@ -118,7 +118,7 @@ KEY_IN_TWO_PLACES = Kind(
     title="Same private key in more than one location",
     remedy=(
         "Keep one copy and remove the others. If several hosts need a key, generate one on each. If they must share "
-        "it, accept this finding."
+        "a decryption key, declare it in keyops_keys of each. For any other copy that must stay, accept this finding."
     ),
 )
 NOT_ARCHIVED = Kind(

@@ -7,13 +7,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_copies, finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     AuditTime,
     Finding,
@@ -36,15 +36,17 @@ _RENEW_DATA_RECOVERY_AGENT = (
 _SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
 
 
-def find_copies(keys: Iterable[ObservedKey]) -> Iterator[Finding]:
-    """Yield one finding for each private key that is stored in more than one location in the fleet."""
+def find_copies(
+    keys: Iterable[ObservedKey], vault: ObservedVault | None, signing_key_ids: Collection[str]
+) -> Iterator[Finding]:
+    """Yield one finding for each private key that is stored in more than one location, unless that is deliberate."""
     copies_by_key: dict[str, list[ObservedKey]] = {}
     for key in keys:
         if key.key_id:
             copies_by_key.setdefault(key.key_id, []).append(key)
 
     for key_id, copies in copies_by_key.items():
-        if len(copies) == 1:
+        if len(copies) == 1 or declared_copies.are_deliberate(copies, vault, signing_key_ids):
             continue
         locations = [f"{key.host}:{key.location}" for key in copies]
         detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_MAX_LISTED_LOCATIONS])}"

@@ -4,8 +4,8 @@
 
 """Record in the vault which certificate each key of a host had when a run last saw it, for the status.
 
-These are unverified claims of hosts. Nothing but the status depends on them, so a failure to write is only a warning,
-and the next run makes up for it.
+These are unverified claims of hosts. Only the status and a warning depend on them, so a failure to write is only a
+warning, and the next run makes up for it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -43,6 +44,7 @@ class Certificate:
     Attributes:
         ca_id: Its authority key identifier in hexadecimal, or empty.
         chain_not_after: When the CA certificates that are installed with it expire, or empty.
+        recipients: Its email addresses, separated by spaces, if it allows encryption.
     """
 
     key_id: str
@@ -52,6 +54,7 @@ class Certificate:
     not_before: str
     not_after: str
     chain_not_after: str
+    recipients: str = ""
 
 
 @dataclass
@@ -95,10 +98,23 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             not_before=times.format_time(not_before),
             not_after=times.format_time(not_after),
             chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
+            recipients=_read_recipients(installed),
         )
     except (CertificateRefused, FormatError):
         return None
     return certificate if key_id in (None, certificate.key_id) else None
+
+
+def _read_recipients(installed: issued.IssuedCertificate) -> str:
+    """Return the addresses for which mail can be encrypted to a certificate."""
+    facts = installed.facts
+    if usages.NONSIGNING_BITS.isdisjoint(facts.key_usage or ()):
+        return ""
+    is_for_mail = usages.EXTENDED_KEY_USAGES["emailProtection"] in (facts.extended_key_usage or ())
+    only_encrypts = usages.NONSIGNING_BITS.issuperset(facts.key_usage or ())
+    if not is_for_mail and (facts.extended_key_usage or not only_encrypts):
+        return ""  # as in a TLS certificate with its administrator's address
+    return " ".join(sorted(email_addresses.parse(facts.der)))
 
 
 def _read_ca_id(certificate: bytes) -> str:

@@ -16,7 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 
 try:
@@ -50,7 +50,7 @@ def read_certificate(der: bytes) -> CertifiedNames:
     """Return the names in a certificate. A malformed one has none, because no client would accept it."""
     try:
         certificate = x509.load_der_x509_certificate(der)
-        addresses = certificate_addresses.read(certificate)
+        addresses = email_addresses.read(certificate)
         extensions = [extension.value for extension in certificate.extensions]
     except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
         return CertifiedNames()

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.status_data import list_causes
@@ -124,7 +124,7 @@ def _describe_certificate(der: bytes) -> CertificateRow:
     sha256 = hashlib.sha256(der).hexdigest()
     try:
         certificate = x509.load_der_x509_certificate(der)
-        email = certificate_addresses.read(certificate)
+        email = email_addresses.read(certificate)
         subject = certificate.subject.rfc4514_string({x509.OID_EMAIL_ADDRESS: "emailAddress"})
     except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
         return CertificateRow(

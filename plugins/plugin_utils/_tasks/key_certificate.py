@@ -11,7 +11,8 @@
 3. Nothing is ordered that the host has kept from an earlier order, or could not store, or from an unusable issuer.
 4. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
 5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
-   files stay, and an event is logged if there is a vault.
+   files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
+   certificate (shared_certificates.py).
 6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
 
 A failure of one item never stops the others. The task fails at the end, and names each.
@@ -63,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
@@ -134,6 +136,7 @@ def run(
     if not task.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(task, plans)  # first, because the vault must know all that were issued
+        plans = _share_certificates(task, plans)
         plans = _write_certificates(task, plans, warnings)
         if has_new_refusal:
             _log_refusals(task, plans)
@@ -341,6 +344,16 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
         if known is not None:
             known_certificates.append(known)
     key_notes.add_certificates(task.vault, known_certificates)
+
+
+def _share_certificates(task: ControllerTask[protocol.Options], plans: list[CertificatePlan]) -> list[CertificatePlan]:
+    """Return the plans with the certificates that other hosts have for the same decryption keys."""
+    if task.vault is None:
+        return plans
+    context = shared_certificates.Context(task.vault, task.host, task.hosts, task.policy, task.playbook_dir)
+    chosen = shared_certificates.choose(context, plans)
+    _record_issued_certificates(task, [plan for plan, own in zip(chosen, plans) if plan is not own])
+    return chosen
 
 
 def _write_certificates(

@@ -63,7 +63,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_warnings, first_certificates, isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
+    due_warnings,
+    first_certificates,
+    isolation,
+    split_addresses,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass, KeysHeld
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import (
     HOST_WIDE,
@@ -119,6 +124,7 @@ def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
         result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
         result = add_warnings(result, _record_observations(task, host, outcome, services))
+        result = add_warnings(result, compare_addresses(task, [*task.params["generate"], *task.params["certify"]]))
         _record_owners(task, owned, outcome)
 
     if result.get("failed"):
@@ -452,6 +458,14 @@ def _record_observations(task: _Task, host: HostPass, outcome: PassResult, servi
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, outcome, host.certificates | host.installed, service_rows)
     return observations.record(task.vault, task.host, task.playbook_dir)
+
+
+def compare_addresses(task: ControllerTask[object], items: Iterable[Mapping[str, object]]) -> list[str]:
+    """Return a warning for each of the host's email addresses for which another host has another decryption key."""
+    if task.vault is None:
+        return []
+    context = split_addresses.Context(task.vault, task.host, task.hosts, task.inventory, task.check_mode)
+    return split_addresses.warn(context, items)
 
 
 def _update_expected(task: _Task, result: TaskResult) -> _Task:

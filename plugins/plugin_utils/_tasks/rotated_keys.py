@@ -83,6 +83,7 @@ def run(task: _Task, peers: Peers | None = None) -> TaskResult:
         raise HostFailed({**failure, **changes})
 
     state.warnings += rotation_observations.record(state)
+    state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
     result = rotation_results.build_result(state)
     if result.get("failed"):
         raise HostFailed(result)

@@ -10,7 +10,7 @@ raises ``Broken`` through ``require``. The product answers only for what it was 
 
 from __future__ import annotations
 
-from simulation.checks import agents, certificate_status, incidents, messages, remedies, secrets, serving
+from simulation.checks import agents, certificate_status, incidents, messages, remedies, secrets, serving, sharing
 
 ALL = (
     messages.check_nothing_is_lost,
@@ -29,5 +29,8 @@ ALL = (
     incidents.check_retirement,
     agents.check_former_agents,
     agents.check_holds,
+    sharing.check_same_certificate,
+    sharing.check_split_addresses,
+    sharing.check_audited_copies,
     remedies.check_each_failure_has_a_remedy,
 )

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from simulation.steps import agents, employees, events, incidents, inventory, keys, repairs, retention, routine
+from simulation.steps import agents, employees, events, incidents, inventory, keys, repairs, retention, routine, sharing
 from simulation.steps.registry import STEPS
 
 __all__ = [
@@ -20,4 +20,5 @@ __all__ = [
     "repairs",
     "retention",
     "routine",
+    "sharing",
 ]

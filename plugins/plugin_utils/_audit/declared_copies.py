@@ -1,0 +1,42 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recognize the decryption keys that hosts share on purpose. Their copies are not a finding.
+
+One copy that does not qualify makes all copies of its key a finding, and so does any sign that the key signs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
+
+
+def are_deliberate(
+    copies: Sequence[ObservedKey], vault: ObservedVault | None, signing_key_ids: Collection[str]
+) -> bool:
+    """Return whether a key only decrypts, and each of its hosts has one copy, which its ``keyops_keys`` declares."""
+    key_id = copies[0].key_id
+    if key_id in signing_key_ids or (vault and key_id in vault.registered):
+        return False
+    if len({copy.host for copy in copies}) < len(copies):
+        return False
+    return all(_is_declared(copy) and _only_decrypts(copy, vault) for copy in copies)
+
+
+def _is_declared(copy: ObservedKey) -> bool:
+    """Return whether an item asks for this key, or has it as its successor or predecessor."""
+    return bool(copy.declared) and copy.declared.get("state") != "absent" and copy.kept_as != protocol.EXPORT
+
+
+def _only_decrypts(copy: ObservedKey, vault: ObservedVault | None) -> bool:
+    usage = declared_usage.determine_usage(copy, vault)
+    if usage.name not in usages.NONSIGNING or usage.derived & usages.SIGNING:
+        return False
+    certificates = copy.certificates + copy.remote_certificates
+    return not any(declared_usage.list_signing_uses(certificate) for certificate in certificates)
