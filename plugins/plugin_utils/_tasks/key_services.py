@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
+    add_warnings,
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
@@ -51,6 +52,7 @@ def run(task: _Task) -> TaskResult:
     if observed is None:
         result = dict(task.call(protocol.UPDATE, None).raw)
         notification = service_outcomes.start(result["results"])
+        result = add_warnings(result, _record_loaded(task, result["results"]))
     else:
         notification = copy.deepcopy(observed["notification"])
         step = _record_attempt if "before" in observed else _conclude
@@ -133,6 +135,19 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
     warnings += _record_observations(task, notification, notified, to_restore)
     return {"changed": bool(to_restore), "results": rows, "warnings": warnings}
+
+
+def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> list[str]:
+    """Record for the status which keys need no notification, as when a shared certificate is installed again."""
+    loaded = {row["key"] for row in rows if not (row["pending"] or row["error"])}
+    if task.check_mode or not loaded:
+        return []
+
+    def change(keys: observed_keys.ObservedKeys) -> None:
+        for key in keys.keys() & loaded:
+            keys[key].is_pending = False
+
+    return observed_keys.update(task.vault, task.host, change)
 
 
 def _record_observations(
