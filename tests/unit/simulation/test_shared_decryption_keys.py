@@ -148,7 +148,8 @@ def test_sharers_have_one_certificate_through_renewals(simulation, is_ca_on_cont
     assert WARNING not in run(simulation, "provision", second, CAREFULLY).screen
     assert get_file(first, "certificate").read_bytes() == get_file(second, "certificate").read_bytes()
 
-    get_file(first, "certificate").unlink()
+    if is_ca_on_controller:
+        get_file(first, "certificate").unlink()
     run(simulation, "provision", first)
     assert_decrypts(second, first)
 
