@@ -3,7 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Listing records, the signing register and recovery requests requires the duty migrator on a vault server.
-__keyops_officer_vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
+# A departure is routine, so it needs only the archiver's login.
+__keyops_officer_vault: >-
+  {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=groups['all']) if keyops_departed_owner is defined
+     else keyops_officer_vault if keyops_officer_vault is defined
+     else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
 __keyops_all_issuers: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
       + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | flatten(levels=1)
