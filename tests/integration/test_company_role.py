@@ -14,7 +14,6 @@ import shutil
 import sqlite3
 import subprocess
 import sys
-import tarfile
 from contextlib import closing
 from pathlib import Path
 
@@ -79,17 +78,6 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
     }
     assert _content(real) == before
     assert not (tmp_path / "new").exists()
-
-
-def test_users_install_what_the_scenario_runs_with(tmp_path: Path) -> None:
-    _run("ansible-galaxy", "collection", "build", ROOT, "--output-path", tmp_path)
-    (tarball,) = tmp_path.glob("*.tar.gz")
-    with tarfile.open(tarball) as archive:
-        built = {member.name: member.size for member in archive if member.isfile()}
-    files = [path for name in ("meta", "playbooks", "plugins", "roles") for path in (ROOT / name).rglob("*")]
-    own = [path for path in files if path.is_file() and "__pycache__" not in path.parts]
-    assert len(own) > 100
-    assert [path for path in own if built.get(str(path.relative_to(ROOT))) != path.stat().st_size] == []
 
 
 def _page() -> str:

@@ -38,5 +38,4 @@
 
 - name: Keep each owner's request for the summary and the role testing
   ansible.builtin.set_fact:
-    # The slice drops the requests of an earlier use of this role.
-    __keyops_requests_by_owner: "{{ (__keyops_requests_by_owner | default([]))[:__keyops_owner_number] + [keyops_request] }}"
+    __keyops_requests_by_owner: "{{ __keyops_requests_by_owner + [keyops_request] }}"

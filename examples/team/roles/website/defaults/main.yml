@@ -1,0 +1,2 @@
+---
+website_config: /etc/nginx/conf.d/website.conf

@@ -1,0 +1,6 @@
+---
+- name: Reload the web server
+  ansible.builtin.service:
+    name: "{{ item }}"
+    state: reloaded
+  loop: "{{ website_services }}"

@@ -1,0 +1,6 @@
+---
+- name: Set up the websites
+  hosts: web
+  gather_facts: false
+  roles:
+    - website
