@@ -24,7 +24,7 @@
       failed_when: __keyops_acme_orders is not changed
 
     - name: Publish the challenges
-      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}"
+      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks | keyops.lifecycle.controller_path(ansible_search_path) }}"
       vars:
         keyops_dns_challenge:
           state: present

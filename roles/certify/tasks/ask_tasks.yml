@@ -5,7 +5,7 @@
 - name: Get one certificate from the custom issuer
   block:
     - name: Run the custom issuer tasks
-      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}"
+      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings | keyops.lifecycle.controller_path(ansible_search_path) }}"
       vars:
         keyops_to_certify:
           key: "{{ __keyops_waiting_row.key }}"

@@ -5,7 +5,7 @@
 - name: Withdraw the challenges of one issuer
   block:
     - name: Withdraw the challenges
-      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}"
+      ansible.builtin.include_tasks: "{{ __keyops_current_issuer.settings.dns_tasks | keyops.lifecycle.controller_path(ansible_search_path) }}"
       vars:
         keyops_dns_challenge:
           state: absent

@@ -13,7 +13,7 @@
 # For a host that cannot reach a package index.
 - name: Copy the wheels to the host
   ansible.builtin.copy:
-    src: "{{ keyops_wheels | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}/"
+    src: "{{ keyops_wheels | keyops.lifecycle.controller_path(ansible_search_path) }}/"
     dest: "{{ __keyops_wheels_on_host }}"
     mode: "0644"
     directory_mode: "0755"

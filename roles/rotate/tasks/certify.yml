@@ -5,7 +5,7 @@
 - name: Obtain one certificate
   block:
     - name: Run your tasks
-      ansible.builtin.include_tasks: "{{ keyops_rotation_certify | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}"
+      ansible.builtin.include_tasks: "{{ keyops_rotation_certify | keyops.lifecycle.controller_path(ansible_search_path) }}"
       vars:
         keyops_to_certify: "{{ __keyops_uncertified_key }}"
   rescue:

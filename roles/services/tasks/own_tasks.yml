@@ -5,7 +5,7 @@
 - name: Notify through your own tasks and handlers
   block:
     - name: Run the tasks of keyops_rotation_notify
-      ansible.builtin.include_tasks: "{{ keyops_rotation_notify | keyops.lifecycle.controller_path(search_path=ansible_search_path) }}"
+      ansible.builtin.include_tasks: "{{ keyops_rotation_notify | keyops.lifecycle.controller_path(ansible_search_path) }}"
       vars:
         keyops_switched: "{{ __keyops_services.switched }}"
       when: keyops_rotation_notify is defined and __keyops_services.switched | length > 0
