@@ -10,7 +10,17 @@ raises ``Broken`` through ``require``. The product answers only for what it was 
 
 from __future__ import annotations
 
-from simulation.checks import agents, certificate_status, incidents, messages, remedies, secrets, serving, sharing
+from simulation.checks import (
+    agents,
+    certificate_status,
+    departures,
+    incidents,
+    messages,
+    remedies,
+    secrets,
+    serving,
+    sharing,
+)
 
 ALL = (
     messages.check_nothing_is_lost,
@@ -27,6 +37,8 @@ ALL = (
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,
     incidents.check_retirement,
+    departures.check_departure,
+    departures.check_former_employees_get_nothing,
     agents.check_former_agents,
     agents.check_holds,
     sharing.check_same_certificate,
