@@ -86,7 +86,7 @@ def test_all_generations_open_from_memory_into_a_sealed_folder(case: Case) -> No
     case.approve(request_id)
     predicted = case.recover(request_id, check_mode=True)
     assert predicted["changed"] and not case.folder.exists() and case.requests() == [request_id + ".json"]
-    done = case.recover(request_id)
+    done = case.recover(request_id[:8])
     assert done["changed"] and [row["decrypted"] for row in done["results"]] == [1, 1, 1]
     assert outputs(case) == case.contents
     assert case.requests() == [], "the one-time key is still there"
