@@ -15,13 +15,13 @@
   gather_facts: false
   tasks:
     - name: Audit
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: keyops.lifecycle.audit
       vars:
         keyops_audit_verdict: false
 
     - name: Report
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: keyops.lifecycle.report
 
     - name: Show the findings
@@ -45,7 +45,7 @@
       run_once: true
 
     - name: Fail if a finding reaches keyops_audit_fail_at
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: keyops.lifecycle.audit
         tasks_from: verdict.yml
       vars:

@@ -37,15 +37,8 @@
       vars:
         __keyops_step: ban
 
-    - name: Note the keys, and choose the path of the report
-      ansible.builtin.set_fact:
-        __keyops_named_keys: "{{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined else keyops_compromised_keys | default([]) }}"
-        __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"
-      vars:
-        __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
-
     - name: Revoke before the keys are replaced
-      ansible.builtin.include_tasks: tasks/revoke.yml
+      ansible.builtin.import_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
@@ -56,11 +49,11 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   ignore_unreachable: true
-  vars:
-    __keyops_stolen: "{{ hostvars.localhost.__keyops_compromise.key_ids }}"
   tasks:
     - name: Search the trusted hosts
-      ansible.builtin.import_tasks: tasks/find_copies.yml
+      ansible.builtin.import_role:
+        name: keyops.lifecycle.audit
+        tasks_from: find.yml
       when: inventory_hostname in hostvars.localhost.__keyops_compromise.fleet
 
 # A replacement is generated after the ban, and a banned key is never restored.
@@ -91,19 +84,17 @@
   connection: local
   gather_facts: false
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  vars:
+    __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
+    __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"
   tasks:
-    - name: Refuse mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-        strict: true
-      when: keyops_strict | default(false) | bool
-
     - name: List the certificates to revoke
       ansible.builtin.import_tasks: tasks/compromise_step.yml
       vars:
         __keyops_step: revoke
 
     - name: Revoke
-      ansible.builtin.include_tasks: tasks/revoke.yml
+      ansible.builtin.import_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"

@@ -4,14 +4,17 @@
 ---
 # Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/reference/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
+# keyops_host may be a list, or names separated by commas. A host that fails its checks stays in service, and the others are retired.
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
-- name: Require the host within the limit
+- name: Require the hosts within the limit
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
-    __keyops_runs_on: "{{ 'former_host' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'host' }}"
+    __keyops_runs_on: "{{ 'former_hosts' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'named_hosts' }}"
 
-- name: Retire a host
-  hosts: "{{ keyops_host if keyops_host | default('') in groups['all'] else 'localhost' }}"
+- name: Retire hosts
+  hosts: "{{ keyops_host | default('localhost') | keyops.lifecycle.assigned_hosts(groups['all']) | join(',') or 'localhost' }}"
+  # All retirements are recorded before anything is revoked, whatever strategy ansible.cfg sets.
+  strategy: ansible.builtin.linear
   gather_facts: false
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
@@ -21,8 +24,9 @@
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
-        strict: true
-      when: keyops_strict | default(false) | bool
+        strict: "{{ keyops_strict | default(false, true) }}"
+        only_if_strict: true
+      run_once: true
 
     - name: Check the required variables
       ansible.builtin.assert:
@@ -31,7 +35,7 @@
         quiet: true
 
     - name: Find its keys
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: keyops.lifecycle.audit
         tasks_from: find.yml
       when: __keyops_host_exists | bool
@@ -56,10 +60,16 @@
     - name: Record the retirement
       ansible.builtin.import_tasks: tasks/retirement_step.yml
       vars:
-        __keyops_stage: record
+        __keyops_stage: begin
+
+    # From here on, a shared key ends only if the vault records all its hosts as retired.
+    - name: List the certificates to revoke
+      ansible.builtin.import_tasks: tasks/retirement_step.yml
+      vars:
+        __keyops_stage: list
 
     - name: Revoke
-      ansible.builtin.include_tasks: tasks/revoke.yml
+      ansible.builtin.import_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_retirement.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_retirement.to_confirm }}"
@@ -85,6 +95,7 @@
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
+      run_once: true
       when: not (keyops_strict | default(false) | bool)
 
     - name: Fail if work remains

@@ -7,7 +7,9 @@
     vault: "{{ __keyops_officer_vault }}"
     recovery_groups: "{{ __keyops_all_groups }}"
     reason: "{{ keyops_reason }}"
-    key_ids: "{{ keyops_compromised_keys | default(omit) if __keyops_reads_file | bool else __keyops_named_keys }}"
+    key_ids: >-
+      {{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined and not __keyops_reads_file | bool
+         else keyops_compromised_keys | default(omit) }}
     certificate: >-
       {{ keyops_compromised_certificate | keyops.lifecycle.controller_path
          if keyops_compromised_certificate is defined and __keyops_reads_file | bool else omit }}
@@ -18,9 +20,7 @@
     spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit) }}"
     fleet: "{{ __keyops_fleet }}"
-    found: >-
-      {{ dict(__keyops_fleet | zip(__keyops_fleet | map('extract', hostvars) | map(attribute='__keyops_copies', default={})))
-         if __keyops_step != 'ban' else omit }}
+    found: "{{ __keyops_compromise.fleet | keyops.lifecycle.found_copies(hostvars, __keyops_compromise.key_ids) if __keyops_step != 'ban' else omit }}"
     revoked: "{{ __keyops_revoked | default([]) }}"
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step in ['revoke', 'report'] else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"

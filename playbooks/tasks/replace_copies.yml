@@ -6,23 +6,20 @@
   block:
     # The role considers only the keys in __keyops_stolen, and removes those that are recoverable once they are replaced.
     - name: Rotate them
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: keyops.lifecycle.rotate
         rolespec_validate: false  # the module validates the variables that it uses
       vars:
         __keyops_own_play: true
         keyops_rotate_only: []
         keyops_rotate_key_ids: []
-
-    - name: Fail if the host has become unreachable
-      ansible.builtin.fail:
-        msg: "{{ keyops_rotation.msg }}"
-      when: keyops_rotation is unreachable
   rescue:
     - name: Record the failure for the report
       ansible.builtin.set_fact:
         __keyops_failure: "{{ ansible_failed_result.msg | default('see above') }}"
 
+# Also in check mode, because a skipped task would replace the result of the first search.
 - name: Search again
-  ansible.builtin.import_tasks: find_copies.yml
-  when: not ansible_check_mode
+  ansible.builtin.import_role:
+    name: keyops.lifecycle.audit
+    tasks_from: find.yml

@@ -8,8 +8,9 @@ __keyops_officer_vault: >-
   {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=groups['all']) if keyops_departed_owner is defined
      else keyops_officer_vault if keyops_officer_vault is defined
      else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
+# Unlike sum, the filter flatten would evaluate every option of every key, and fail for a passphrase that this operator lacks.
 __keyops_all_issuers: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
-      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | flatten(levels=1)
+      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select | sum(start=[])
         | map(attribute='issuer', default={}) | list)
      | select | unique }}

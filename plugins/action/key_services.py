@@ -6,8 +6,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
 
 
@@ -15,5 +25,34 @@ class ActionModule(LifecycleAction):
     """Update copies of certificates, and report which services must reload their keys."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
     accepts_missing_vault = True
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        if not task.params["manage_services"]:
+            return run(task)
+        pending = _run_step(task, task.params["observed"])
+        result = service_reloads.reload(pending, partial(_run_step, task), self._manage)
+        if result.get("failed"):
+            raise HostFailed(result)
+        return result
+
+    def _manage(self, name: str, state: str, is_query: bool) -> TaskResult:
+        """Run the service manager, and show what it has changed."""
+        with self._check_mode(is_query):
+            result = self.run_action("ansible.builtin.service", {"name": name, "state": state}, self._variables)
+        if not is_query and not result.get("failed"):
+            verb = "would be" if self._task.check_mode else "was"
+            self._show(escape_controls(f"{self._get_target_host()}: {name} {verb} {state}"))
+        return result
+
+
+def _run_step(task: ControllerTask[Options], observed: dict[str, Any] | None) -> TaskResult:
+    """Run one step. A key's problem is returned, so that the services of the other keys are still notified."""
+    params = task.params.copy()
+    params["observed"] = observed
+    try:
+        return run(replace(task, params=params))
+    except HostFailed as failure:
+        if "notification" not in failure.result:
+            raise
+        return failure.result

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
 
@@ -36,6 +37,18 @@ class ActionModule(LifecycleAction):
     accepts_missing_vault = True
     # A host without keys is usually not contacted, and may have a connection that cannot pipeline.
     _requires_connection = False
+
+    def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
+        """Rotate the keys. For the role, which sets ``previous``, also notify their services."""
+        result = super().run(tmp, task_vars)
+        if self._user_options.get("previous") is None:
+            return result
+        return rotation_services.advance(
+            result,
+            self._user_options,
+            rotate=lambda options: self.run_action("keyops.lifecycle.rotated_keys", options, self._variables),
+            serve=lambda options: self.run_action("keyops.lifecycle.key_services", options, self._variables),
+        )
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         self._require_pipelining()

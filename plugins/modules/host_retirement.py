@@ -18,9 +18,26 @@ description:
   - A vault server requires the duty C(migrator).
 options:
   host:
-    description: Inventory name of the host. With O(found) and O(finish), the task must run on it.
+    description:
+      - Inventory name of the host. With O(found) and O(finish), the task must run on it.
+      - Without O(found), it may be several names, separated by commas.
     type: str
     required: true
+  other_hosts:
+    description:
+      - The hosts that other tasks are about to retire, or to return to service. A mistyped name fails this task too.
+      - Their copies do not keep a key in use, so RV(to_revoke) is only a prediction. Record all retirements, and then
+        get the certificates without this option.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.1.0
+  other_serials:
+    description: Serial numbers that O(revoked_by_hand) may have, although they are not in RV(serials).
+    type: list
+    elements: str
+    default: []
+    version_added: 1.1.0
   found:
     description: >-
       The result of M(keyops.lifecycle.private_key_info) with a search. If omitted, the host is assumed to no longer
@@ -91,6 +108,12 @@ to_revoke:
   returned: success
   type: list
   elements: str
+serials:
+  description: The serial numbers of the unexpired certificates that end with the host.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 left:
   description: The remaining manual steps.
   returned: success
@@ -116,6 +139,8 @@ ARGUMENT_SPEC = {
     **_options.REVOCATIONS,
     **_options.STATE_DIR,
     "host": {"type": "str", "required": True},
+    "other_hosts": {"type": "list", "elements": "str", "default": []},
+    "other_serials": {"type": "list", "elements": "str", "default": []},
     "found": {"type": "dict"},
     "expendable": {"type": "list", "elements": "str", "default": []},
     "record": {"type": "bool", "default": False},

@@ -50,10 +50,10 @@ options:
       - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost). It also
         fails if C(keyops_serial) is not a valid batch size.
       - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
-      - V(host) needs C(keyops_host). So does V(former_host), which needs C(localhost) instead if the inventory no
-        longer has that host.
+      - V(host) needs the one host in C(keyops_host), and V(named_hosts) all that it lists. V(former_hosts) is like
+        V(named_hosts), but needs C(localhost) instead of those that the inventory no longer has.
     type: str
-    choices: [any, controller, controller_and_hosts, hosts, host, former_host]
+    choices: [any, controller, controller_and_hosts, hosts, host, named_hosts, former_hosts]
     version_added: 1.1.0
   variables:
     description:
@@ -118,7 +118,7 @@ ARGUMENT_SPEC = {
     "pattern": {"type": "str"},
     "runs_on": {
         "type": "str",
-        "choices": ["any", "controller", "controller_and_hosts", "hosts", "host", "former_host"],
+        "choices": ["any", "controller", "controller_and_hosts", "hosts", "host", "named_hosts", "former_hosts"],
     },
     "variables": {"type": "list", "elements": "str", "default": []},
 }

@@ -17,7 +17,7 @@ description:
     or belongs to another key.
   - If a key's files have a problem, the other keys are processed before the task fails.
   - A key that this module sees for the first time is pending if this collection installed its certificate.
-  - The module does not reload services. Use the role P(keyops.lifecycle.services#role) for that.
+  - To reload and verify services, use the role P(keyops.lifecycle.services#role).
 options:
   changed_keys:
     description: References of keys that are pending even if the module sees no change.
@@ -29,6 +29,11 @@ options:
     type: list
     elements: str
     default: []
+  manage_services:
+    description: Internal. Whether to run M(ansible.builtin.service) for the services of the pending keys.
+    type: bool
+    default: false
+    version_added: 1.1.0
   observed:
     description:
       - Internal. What the role P(keyops.lifecycle.services#role) has observed while it notified the services.
@@ -113,6 +118,7 @@ ARGUMENT_SPEC = {
     **_options.SERVED_KEYS,
     "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "notified": {"type": "list", "elements": "str", "default": []},
+    "manage_services": {"type": "bool", "default": False},
     "observed": {"type": "dict"},
 }
 

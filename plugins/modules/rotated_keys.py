@@ -20,9 +20,8 @@ description:
   - If a key has a problem, the other keys are processed before the task fails and names it.
   - Each call locks the keys and checks that no other run has changed them. A key that another run has changed is left
     to that run, with a warning.
-  - The module cannot run task files, handlers or the service manager, or reach a CA on a token or another host. Use the
-    role P(keyops.lifecycle.rotate#role), which does that between calls of this module. Without the role, the task
-    succeeds only if it needs none of these.
+  - Services, task files, handlers, and a CA on a token or another host require the role
+    P(keyops.lifecycle.rotate#role). Without the role, the task succeeds only if it needs none of these.
 options:
   keys:
     description: The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.rotate#role).

@@ -316,6 +316,9 @@ def test_the_playbook_retires_a_host(fleet):
     ]
     assert Path(items[0]["key"]).exists()
     keys = {"web1": [*items, {**unarchived, "destroy_unarchived": True}]}
+    other = fleet.hosts["web2"].item("api")
+    fleet.hosts["web2"].provision(other)
+    keys["web2"] = [{**other, "passphrase": "{{ a_secret_of_another_team }}"}]
     for changed in (True, False):
         done = fleet.play("retire_host", keys, keyops_host="web1")
         assert done.returncode == 0, done.stdout[-3000:] + done.stderr

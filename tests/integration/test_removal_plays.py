@@ -152,11 +152,11 @@ def test_retire_host_has_the_stages_in_the_order_that_the_unit_tests_follow():
     for task in plays[-1]["tasks"]:
         if "keyops.lifecycle.private_key" in task:
             stages.append("predict" if task.get("check_mode") else "remove")
-        elif task.get("ansible.builtin.include_tasks") == "tasks/revoke.yml":
+        elif task.get("ansible.builtin.import_tasks") == "tasks/revoke.yml":
             stages.append("revoke")
         elif "__keyops_stage" in task.get("vars", {}):
             stages.append(task["vars"]["__keyops_stage"])
-    assert stages == ["check", "predict", "record", "revoke", "record", "remove", "finish"]
+    assert stages == ["check", "predict", "begin", "list", "revoke", "record", "remove", "finish"]
 
 
 def _read_serial(certificate: Path) -> str:

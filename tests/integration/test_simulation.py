@@ -9,9 +9,10 @@ These histories have no fault within a run, and no time passes in them.
 
 import pytest
 import soak
-from simulation import history
+from simulation import history, runner
 from simulation.clock import RealClock
-from simulation.player import real_ansible
+from simulation.player import playbooks, real_ansible
+from simulation.player.runs import Run
 
 HISTORIES = {
     "a service rejects a key that is then stolen": """
@@ -21,11 +22,11 @@ HISTORIES = {
         end_outages
         steal_key key=key1
     """,
-    "a key is held, and its host is retired": """
+    "a key is held, and its host is retired with a twin": """
         fleet
         hold key=key2
         agents
-        retire_host host=host2
+        scale_in host=host2
     """,
     "a CA on another host certifies a new key": """
         fleet remote_ca=yes
@@ -51,6 +52,8 @@ LONG_HISTORIES = {
 }
 if soak.FACTOR > 1:
     HISTORIES.update(LONG_HISTORIES)
+#: The most lines that a successful run prints before its recap, with the CA on the controller. A task adds three.
+MAX_LINES = {"provision": 55, "compromise": 103, "retire_host": 95}
 
 
 @pytest.mark.parametrize("name", HISTORIES)
@@ -58,12 +61,40 @@ def test_ansible_ends_in_the_same_state(name):
     commands = history.parse(HISTORIES[name])
 
     simulated = history.replay(commands)
-    real = history.replay(commands, real_ansible.play, RealClock())
+    real = history.replay(commands, play_briefly, RealClock())
 
     assert (simulated.detail, real.detail) == ("", "")
     assert simulated.commands == real.commands == commands
     assert list_runs(simulated) == list_runs(real)
     assert simulated.ending == real.ending
+
+
+def test_a_service_that_the_rotation_leaves_down_stops_later_batches():
+    """The player has no batches, so it only sets up the fleet."""
+    with history.create_directory() as directory, runner.start(directory, RealClock(), playbooks.play, print) as fleet:
+        hosts = [fleet.world.add_host("smtp") for _number in range(2)]
+        item = hosts[0].items["smtp"]
+        item.update(reload=[], restart=["postfix"])
+        assert fleet.run(Run("provision")).succeeded
+        fleet.settle()
+        hosts[0].set_service_fault("postfix", "fails")
+        keys = fleet.list_declared_keys()
+
+        rotation = Run("rotate", {"keyops_serial": 1, "keyops_rotate_key_ids": [key.key_id for key in keys]})
+        outcome = real_ansible.play(fleet.world.build_site(), rotation)
+
+        assert not outcome.succeeded and "THE SERVICES STILL FAIL" in outcome.output, outcome.output
+        assert "a service on host1 did not come back: host2" in outcome.output, outcome.output
+        fleet.settle()
+        assert fleet.list_declared_keys() == keys
+
+
+def play_briefly(site, run):
+    outcome = real_ansible.play(site, run)
+    if outcome.succeeded and run.playbook in MAX_LINES and "host" not in site.shared["keyops_issuer"]["authority"]:
+        before_recap = outcome.output.partition("\nPLAY RECAP")[0]
+        assert before_recap.count("\n") <= MAX_LINES[run.playbook], outcome.output
+    return outcome
 
 
 def list_runs(result):

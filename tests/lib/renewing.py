@@ -17,6 +17,7 @@ import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import service_reloads
 
 #: A run that needs more rounds does not end.
 _MAX_ROUNDS = 40
@@ -135,34 +136,20 @@ class Roles:
         return result["notification"]
 
     def _notify(self, keys: list[dict], result: dict, check_mode: bool) -> dict:
-        actions = []
-        after = []
-        if result["services"]:
-            observed = {"notification": result["notification"], "before": self._query(result["services"])}
-            result = self._run("key_services", "notification", check_mode, keys=keys, observed=observed)
-            if not check_mode:
-                actions = [self._act(action) for action in result["actions"]]
-            after = self._query([action["name"] for action in result["actions"]])
+        def run_step(observed: dict) -> dict:
+            return self._run("key_services", "notification", check_mode, keys=keys, observed=observed)
 
+        def manage(name: str, state: str, is_query: bool) -> dict:
+            """Return what Ansible's module ``service`` reports."""
+            if name not in self.services:
+                return {"failed": True, "msg": f"Could not find the requested service {name}"}
+            if is_query:
+                return {"status": {"ActiveState": self.services[name].state}}
+            if check_mode or self.services[name].act(state):
+                return {"changed": True}
+            return {"failed": True, "msg": "Job failed"}
+
+        result = service_reloads.reload(result, run_step, manage)
         if self.notify and result["switched"] and not check_mode:
             self.notify(result["switched"])
-        observed = {"notification": result["notification"], "actions": actions, "after": after, "failure": None}
-        return self._run("key_services", "notification", check_mode, keys=keys, observed=observed)
-
-    def _query(self, names: list[str]) -> list[dict]:
-        """Return what Ansible's module ``service`` reports for these services in a loop."""
-        results = []
-        for name in names:
-            result = {"ansible_loop_var": "item", "item": name}
-            if name in self.services:
-                result["status"] = {"ActiveState": self.services[name].state}
-            else:
-                result.update(failed=True, msg=f"Could not find the requested service {name}")
-            results.append(result)
-        return results
-
-    def _act(self, action: dict) -> dict:
-        result = {"ansible_loop_var": "item", "item": action, "changed": True}
-        if not self.services[action["name"]].act(action["state"]):
-            result.update(failed=True, msg="Job failed")
-        return result
+        return run_step(result["observed"])

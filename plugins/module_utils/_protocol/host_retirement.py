@@ -16,6 +16,8 @@ class Options(IncidentOptions, StateDirOptions):
     """The module's options."""
 
     host: str
+    other_hosts: list[str]
+    other_serials: list[str]
     #: The result of private_key_info on the host, not yet validated.
     found: dict[str, Any] | None
     expendable: list[str]

@@ -46,6 +46,7 @@ class Options(StateDirOptions):
     keys: list[KeyItem]
     changed_keys: list[str]
     notified: list[str]
+    manage_services: bool
     #: Hosts never receive it.
     observed: dict[str, Any] | None
 

@@ -5,6 +5,7 @@
 """Every use of Ansible's private API, so that a change in ansible-core affects only this file.
 
 - ``_execute_module`` runs a module on a host. It has no public equivalent, and every action plugin uses it.
+- ``_shared_loader_obj`` loads another action for a copy of the task, as Ansible's ``template`` does for ``copy``.
 - ``_parse_returned_data`` parses the module's output. Ansible then acts on it (it registers secrets, displays warnings
   and sets facts), so the output is sanitized first.
 - ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
@@ -33,7 +34,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible import context
-from ansible.errors import AnsibleError
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, OptionError
@@ -85,6 +86,35 @@ class ModuleRunner(ActionBase):
         if warnings:
             return {**result, "warnings": warnings}
         return dict(result)
+
+    def run_action(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
+        """Run another action within this task, with the play's ``module_defaults`` for it, and return its result.
+
+        Only an unreachable host raises an exception. Neither Ansible nor a callback sees the options or the result.
+        """
+        task = self._task.copy()
+        task.action = name
+        task.args = {}
+        for defaults in self._task.module_defaults or ():
+            task.args.update(self._templar.template(defaults.get(name, {})))
+        task.args.update(options)
+        action = self._shared_loader_obj.action_loader.get(
+            name,
+            task=task,
+            connection=self._connection,
+            play_context=self._play_context,
+            loader=self._loader,
+            templar=self._templar,
+            shared_loader_obj=self._shared_loader_obj,
+        )
+        try:
+            result = dict(action.run(task_vars=task_vars))
+        except AnsibleConnectionFailure:
+            raise
+        except AnsibleError as error:
+            return {"failed": True, "msg": str(error)}
+        result["warnings"] = [_get_warning_text(warning) for warning in result.get("warnings") or ()]
+        return result
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""

@@ -18,7 +18,7 @@ from ansible.inventory.manager import split_host_pattern
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_patterns
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_patterns, named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 _CONTROLLER = "localhost"
@@ -61,8 +61,8 @@ def require(runs_on: str, run: Run) -> None:
 
     Args:
         runs_on: What the playbook needs: ``controller``, ``hosts`` (those that match the user's pattern),
-            ``controller_and_hosts``, ``host`` (the one that the user names), or ``former_host`` (the same, but it may
-            have left the inventory).
+            ``controller_and_hosts``, ``host`` (the one that the user names), ``named_hosts`` (one or more), or
+            ``former_hosts`` (the same, but they may have left the inventory).
     """
     if runs_on == "controller":
         _require_controller(run)
@@ -72,8 +72,10 @@ def require(runs_on: str, run: Run) -> None:
         _require_hosts(run)
     elif runs_on == "host":
         _require_host(run)
-    elif runs_on == "former_host":
-        _require_former_host(run)
+    elif runs_on == "named_hosts":
+        _require_named_hosts(run)
+    elif runs_on == "former_hosts":
+        _require_former_hosts(run)
 
 
 def _require_controller(run: Run) -> None:
@@ -126,22 +128,52 @@ def _require_host(run: Run) -> None:
     if host is None and run.inventory_keyops_host != _CONTROLLER:
         raise InventoryMistake(f"keyops_host cannot select a host if it is set in the inventory. {_NAME_HOST}")
     name = _CONTROLLER if host is None else str(host)
-    if unknown := list_unknown([name], run.groups["all"]):
-        raise InventoryMistake(f"The inventory has no host {unknown[0]}. {offer(_NAME_HOST, 'correct')}")
-    if name not in run.included:
-        raise _build_error(run, f"{name} (keyops_host)", _suggest_limit(run, name))
+    _require_in_inventory(run, [name])
+    _require_within_limit(run, [name])
 
 
-def _require_former_host(run: Run) -> None:
-    """Raise InventoryMistake if ``--limit`` excludes the playbook's single target host.
-
-    The user names that host in the variable ``keyops_host``. If it is not in the inventory, the limit must include
-    localhost instead.
-    """
-    if run.keyops_host in run.groups["all"]:
+def _require_named_hosts(run: Run) -> None:
+    """Raise InventoryMistake unless all hosts in ``keyops_host`` are in the inventory and within ``--limit``."""
+    if run.keyops_host is None:
         _require_host(run)
-    else:
+        return
+    names = _read_names(run.keyops_host)
+    _require_in_inventory(run, names)
+    _require_within_limit(run, names)
+
+
+def _require_former_hosts(run: Run) -> None:
+    """Raise InventoryMistake if ``--limit`` excludes a host in ``keyops_host``.
+
+    For a host that is not in the inventory, the limit must include localhost instead.
+    """
+    if run.keyops_host is None:
         _require_controller(run)
+        return
+    names = _read_names(run.keyops_host)
+    needed = [name for name in names if name in run.groups["all"]]
+    if needed != names and _excludes_controller(run):
+        excluded = [name for name in needed if name not in run.included]
+        raise _build_error(run, _ON_CONTROLLER, _suggest_limit(run, ",".join([*excluded, _CONTROLLER])))
+    _require_within_limit(run, needed)
+
+
+def _read_names(keyops_host: object) -> list[str]:
+    names = named_hosts.parse(keyops_host)
+    if not names:
+        raise InventoryMistake(f"keyops_host is empty. {offer(_NAME_HOST, 'correct')}")
+    return names
+
+
+def _require_in_inventory(run: Run, names: Sequence[str]) -> None:
+    if unknown := list_unknown(names, run.groups["all"]):
+        raise InventoryMistake(f"The inventory has no host {', '.join(unknown)}. {offer(_NAME_HOST, 'correct')}")
+
+
+def _require_within_limit(run: Run, names: Sequence[str]) -> None:
+    excluded = ",".join(name for name in names if name not in run.included)
+    if excluded:
+        raise _build_error(run, f"{excluded} (keyops_host)", _suggest_limit(run, excluded))
 
 
 def _read_pattern(run: Run) -> str:
@@ -180,7 +212,7 @@ def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
 
 
 def _suggest_limit(run: Run, missing: str) -> str | None:
-    """Return the run's ``--limit`` value extended by the host ``missing``, or None if it would be too long."""
+    """Return the run's ``--limit`` value extended by the hosts ``missing``, or None if it would be too long."""
     parts = split_host_pattern(run.limit)
     # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
     if not any(part.startswith(("!", "&", "@")) for part in parts):

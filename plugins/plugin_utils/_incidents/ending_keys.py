@@ -40,12 +40,14 @@ class RetiringHost:
         proven: The IDs of the keys whose possession the host has ever proven.
         present: The IDs of the keys that the retirement removes from the host.
         others: The other hosts of the inventory.
+        leaving: The hosts that count as retired, although the vault may not record that yet.
     """
 
     name: str
     proven: Collection[str]
     present: Collection[str]
     others: Collection[str]
+    leaving: Collection[str]
 
 
 @dataclass(frozen=True)
@@ -77,7 +79,9 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     # The host that proved possession of a shared key may have been retired first.
     provers = signing_register.read_hosts(vault, claimed)
     states = host_states.read_all(vault, provers.values())
-    inherited = {key_id for key_id, prover in provers.items() if states[prover].state == host_states.RETIRED}
+    retired = {name for name, known in states.items() if known.state == host_states.RETIRED}
+    retired.update(host.leaving)
+    inherited = {key_id for key_id, prover in provers.items() if prover in retired}
     key_ids = {*host.proven, *inherited}
 
     replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
@@ -157,7 +161,7 @@ def _find_sharers(
     candidates.update(certificate.host for certificate in certificates if certificate.host)
     for key_id in survey.keys.keys() & key_ids:
         candidates.update(record.host for record in survey.keys[key_id].key.revisions)
-    in_service = set(host_keys.list_in_service(vault, candidates - {host.name}))
+    in_service = set(host_keys.list_in_service(vault, candidates - {host.name, *host.leaving}))
 
     sharers: dict[str, set[str]] = {}
     for certificate in certificates:

@@ -144,7 +144,8 @@ def group_by_status(
     unknown_serials = serials - known_serials
     if unknown_serials:
         serial = min(unknown_serials)
-        raise OptionError(f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}")
+        mistake = offer(f"no valid certificate of these keys has the serial number {serial}", "correct")
+        raise OptionError(f"revoked_by_hand: {mistake}")
 
     outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
     recorded = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
@@ -214,6 +215,13 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
             revoked.append(KnownCertificate(certificate.key_id, "", certificate.der))
     key_notes.add_certificates(vault, revoked)
     key_notes.add_revocations(vault, status.newly_revoked)
+
+
+def drop_other_serials(serials: Iterable[str], others: Iterable[str], certificates: Iterable[Certificate]) -> list[str]:
+    """Return the serial numbers without those in ``others`` that belong to none of these certificates."""
+    dropped = {_normalize_serial(serial) for serial in others}
+    dropped -= {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
+    return [serial for serial in serials if _normalize_serial(serial) not in dropped]
 
 
 def _normalize_serial(serial: str) -> str:

@@ -2,19 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the results of the module ``ansible.builtin.service``, as the role services registers them in a loop."""
+"""Read the results of the module ``ansible.builtin.service``."""
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 
-#: One item of a registered loop.
-LoopResult = Mapping[str, Any]
+ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400
 
 
@@ -47,13 +46,22 @@ class Observation:
     message: str = ""
 
 
-def read_states(results: Iterable[LoopResult]) -> dict[str, Observation]:
+def shorten(result: ServiceResult) -> ServiceResult:
+    """Return only the members that are read here. systemd's status also has the unit's environment."""
+    short = {name: result[name] for name in ("changed", "failed", "skipped", "msg") if name in result}
+    status = result.get("status")
+    if isinstance(status, Mapping) and "ActiveState" in status:
+        short["status"] = {"ActiveState": status["ActiveState"]}
+    return short
+
+
+def read_states(results: Mapping[str, ServiceResult]) -> dict[str, Observation]:
     """Return, by service name, what ``state: started`` in check mode has found."""
-    return {str(_get_item(result)): _read_state(result) for result in results}
+    return {name: _read_state(result) for name, result in results.items()}
 
 
-def _read_state(result: LoopResult) -> Observation:
-    if result.get("failed") or result.get("unreachable") or result.get("skipped"):
+def _read_state(result: ServiceResult) -> Observation:
+    if result.get("failed") or result.get("skipped"):
         return Observation(State.UNKNOWN, _get_message(result))
     status = result.get("status")
     if isinstance(status, Mapping) and "ActiveState" in status:
@@ -61,20 +69,12 @@ def _read_state(result: LoopResult) -> Observation:
     return Observation(State.STOPPED if result.get("changed") else State.RUNNING)
 
 
-def read_failures(results: Iterable[LoopResult]) -> dict[str, str]:
+def read_failures(results: Mapping[str, ServiceResult]) -> dict[str, str]:
     """Return, by service name, the message of each reload or restart that has failed."""
-    failures = {}
-    for result in results:
-        if result.get("failed") or result.get("unreachable"):
-            failures[str(_get_item(result)["name"])] = _get_message(result)
-    return failures
+    return {name: _get_message(result) for name, result in results.items() if result.get("failed")}
 
 
-def _get_item(result: LoopResult) -> Any:
-    return result[result["ansible_loop_var"]]
-
-
-def _get_message(result: LoopResult) -> str:
+def _get_message(result: ServiceResult) -> str:
     """Return the result's message as one short line."""
     words = str(result.get("msg") or "no message").split()
     return escape_controls(" ".join(words))[:_MAX_MESSAGE_LENGTH].rstrip(".")

@@ -11,18 +11,21 @@
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
+
+Hosts that exist have a task each. One task may retire several that no longer exist.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
@@ -39,6 +42,28 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
+#: The recorded state of each host of the run: those of this task, and ``other_hosts``.
+_States = Mapping[str, host_states.HostState]
+
+
+@dataclass
+class _Plan:
+    """What happens to the keys of a task's hosts.
+
+    Attributes:
+        ending: The IDs of the keys that are retired with a host.
+        locations: Where the hosts have had those keys.
+        outliving: By key ID, the reason why a key does not end with one of the hosts.
+        unrecoverable: A line for each earlier key that the current agents cannot recover.
+    """
+
+    keys_to_remove: list[retiring_keys.KeyToRemove] = field(default_factory=list)
+    ending: set[str] = field(default_factory=set)
+    locations: list[str] = field(default_factory=list)
+    outliving: dict[str, str] = field(default_factory=dict)
+    unrecoverable: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
 
 def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared | None = None) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
@@ -46,98 +71,146 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     ``read_declared`` gives the keys of other hosts. Without it, only the vault tells which keys they share.
     """
     params = task.params
-    host = params["host"]
+    hosts = named_hosts.parse(params["host"])
+    if not hosts or (len(hosts) > 1 and params["found"] is not None):
+        raise OptionError("host: name one host, or several without found")
     check_reason(params["reason"])
     event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, refused="changed")
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
 
-    known_state = host_states.read(task.vault, host)
-    state = known_state.state
+    states = host_states.read_all(task.vault, [*hosts, *params["other_hosts"]])
     if params["rebuilt"]:
-        return _return_to_service(task, state)
+        return _return_to_service(task, hosts, states)
 
     survey = read_survey(task.vault, params["recovery_groups"])
-    proven = host_keys.list_proven(task.vault, survey, host)
-    host_keys.require_known_host(host, task.hosts, bool(proven or state), "host")
-    search = _read_search(params, known_state)
-    was_searched = params["found"] is not None
-    if was_searched and task.host == host and not params["finish"]:
+    _require_known_hosts(task, survey, states)
+    search = _read_search(params, states[hosts[0]])
+    if params["found"] is not None and task.host == hosts[0] and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
 
-    keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])  # 1
+    plan = _Plan()
+    for host in hosts:
+        _plan_host(task, survey, search, states, host, plan)  # 1, 2
+    certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
+    revoked = _record_revocations(task, certificates)  # 3
+    if revoked.to_revoke and read_declared:
+        staying = set(task.hosts).difference(states)
+        unseen_hosts.require_none(task.vault, survey, plan.locations, staying, read_declared)
+
+    changed = bool(revoked.newly_revoked)
+    for host in hosts:
+        if (params["record"] or params["finish"]) and states[host].state != host_states.RETIRED:  # 4
+            _record_host_state(task, host, host_states.RETIRED)
+            changed = True
+        if params["finish"]:  # 5
+            changed |= _remove_state(task, host)
+    return {
+        "changed": changed,
+        "results": [item.build_row() for item in plan.keys_to_remove],
+        "to_revoke": revoked.to_revoke,
+        "to_confirm": revoked.to_confirm,
+        "serials": [certificate.description["serial"] for certificate in certificates],
+        "left": revoked.list_remaining_steps(),
+        "lines": _format_report(task, survey, search, plan, revoked),
+    }
+
+
+def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey, states: _States) -> None:
+    """Raise OptionError if the name of any host of the run is probably mistyped."""
+    for host in sorted(set(states).difference(task.hosts)):
+        is_in_vault = bool(states[host].state or host_keys.list_proven(task.vault, survey, host))
+        is_in_vault = is_in_vault or bool(key_notes.read_certificates(task.vault, (), host))  # it only had copies
+        host_keys.require_known_host(host, task.hosts, is_in_vault, "host")
+
+
+def _plan_host(
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    search: SearchResult,
+    states: _States,
+    host: str,
+    plan: _Plan,
+) -> None:
+    """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan."""
+    params = task.params
+    proven = host_keys.list_proven(task.vault, survey, host)
+    keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
-    if was_searched:  # 2
+    if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
-        blocking = [] if state == host_states.RETIRED else unrecoverable
+        blocking = [] if states[host].state == host_states.RETIRED else unrecoverable
         retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, blocking)
 
-    retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host})
+    retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host}, states.keys() - {host})
     keys = ending_keys.classify(task.vault, survey, retiring)
-    revoked = _record_revocations(task, survey, keys.ending, search)  # 3
-    if revoked.to_revoke and read_declared:
-        locations = []
-        for key_id in keys.ending:
-            locations += host_keys.list_locations(task.vault, survey, host, key_id)
-        unseen_hosts.require_none(task.vault, survey, locations, retiring.others, read_declared)
-    changed = bool(revoked.newly_revoked)
-    if (params["record"] or params["finish"]) and state != host_states.RETIRED:  # 4
-        _record_host_state(task, host_states.RETIRED)
-        changed = True
-    if params["finish"]:  # 5
-        changed |= _remove_state(task)
+    key_notes.add_certificates(task.vault, search.list_certificates(host, keys.ending))
 
-    removed = {item.key for item in keys_to_remove}
-    removed_paths = [item.key.path for item in keys_to_remove]
+    plan.keys_to_remove += keys_to_remove
+    plan.ending.update(keys.ending)
+    plan.outliving.update(keys.outliving)
+    for key_id in keys.ending:
+        plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
+    plan.unrecoverable += unrecoverable
+    plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})
+
+
+def _format_report(
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    search: SearchResult,
+    plan: _Plan,
+    revoked: revocations.RevocationStatus,
+) -> list[str]:
+    outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
+    removed = {item.key for item in plan.keys_to_remove}
+    removed_paths = [item.key.path for item in plan.keys_to_remove]
     remaining_paths = [key.path for key in search.keys if key not in removed]
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Other keys, which stay on the host", remaining_paths),
         *revoked.list_sections(task.check_mode),
-        ("Not revoked", _list_certificates_left_valid(task.vault, survey, keys.outliving)),
-        ("NOT recoverable", unrecoverable),
+        ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
+        ("NOT recoverable", plan.unrecoverable),
         ("Not searched", search.omissions),
-        ("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})),
+        ("WARNING", plan.warnings),
     ]
-    return {
-        "changed": changed,
-        "results": [item.build_row() for item in keys_to_remove],
-        "to_revoke": revoked.to_revoke,
-        "to_confirm": revoked.to_confirm,
-        "left": revoked.list_remaining_steps(),
-        "lines": compromise_report.format_sections(sections),
-    }
+    return compromise_report.format_sections(sections)
 
 
-def _record_host_state(task: ControllerTask[protocol.Options], state: str) -> None:
+def _record_host_state(task: ControllerTask[protocol.Options], host: str, state: str) -> None:
     """Record in the central key archive and its event log that a host is retired, or reinstalled and in use again.
 
     ``state`` is ``retired`` or ``rebuilt``, respectively.
     """
     if not task.check_mode:
-        detail = ending_keys.format_event_prefix(task.params["host"], state) + task.params["reason"]
+        detail = ending_keys.format_event_prefix(host, state) + task.params["reason"]
         task.log.write(ending_keys.ACTION, "success", detail=detail)
-    host_states.add(task.vault, task.params["host"], state, task.params["reason"])
+    host_states.add(task.vault, host, state, task.params["reason"])
 
 
-def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> TaskResult:
-    """Record a retired host as rebuilt, so that it can get keys again, and return the task's result.
+def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[str], states: _States) -> TaskResult:
+    """Record retired hosts as rebuilt, so that they can get keys again, and return the task's result.
 
-    ``state`` is the host's recorded state. Raise OptionError unless it is retired or already rebuilt.
+    Raise OptionError unless every host of the run is retired or already rebuilt.
     """
-    if state not in (host_states.RETIRED, host_states.REBUILT):
-        raise OptionError(f"rebuilt: {task.params['host']} is not retired")
-    if state == host_states.RETIRED:
-        _record_host_state(task, host_states.REBUILT)
+    for host, known in states.items():
+        if known.state not in (host_states.RETIRED, host_states.REBUILT):
+            remedy = offer("Correct the name, or leave it out", "correct")
+            raise OptionError(f"rebuilt: {host} is not retired. {remedy}")
+    retired = [host for host in hosts if states[host].state == host_states.RETIRED]
+    for host in retired:
+        _record_host_state(task, host, host_states.REBUILT)
     return {
-        "changed": state == host_states.RETIRED,
+        "changed": bool(retired),
         "results": [],
         "to_revoke": [],
         "to_confirm": [],
+        "serials": [],
         "left": [],
         "lines": [],
     }
@@ -166,25 +239,17 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
 
 
 def _record_revocations(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: SearchResult
+    task: ControllerTask[protocol.Options], certificates: Sequence[revocations.Certificate]
 ) -> revocations.RevocationStatus:
-    """Record the certificates that the task's options report as revoked, and return which ones remain to be revoked.
-
-    The result groups all known certificates of the keys ``key_ids`` by revocation status. They come from the central
-    key archive (``survey``) and from the search of the host that is being retired (``search``).
-    """
-    vault = task.vault
-    key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
-    certificates = revocations.read_certificates(vault, survey, key_ids, ())
-    status = revocations.group_by_status(vault, certificates, task.params["revoked"], task.params["revoked_by_hand"])
-
+    """Record the certificates that the task's options report as revoked, and return all by revocation status."""
+    params = task.params
+    by_hand = revocations.drop_other_serials(params["revoked_by_hand"], params["other_serials"], certificates)
+    status = revocations.group_by_status(task.vault, certificates, params["revoked"], by_hand)
+    if params["other_hosts"]:  # a prediction: these hosts may stay, or another serial number may be mistyped
+        status.newly_revoked.clear()
     if status.newly_revoked and not task.check_mode:
-        event_keys = []
-        for certificate in certificates:
-            if certificate.digest in status.newly_revoked:
-                event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
-        task.log.write(ending_keys.ACTION, "success", event_keys)
-        revocations.record(vault, certificates, status)
+        task.log.write(ending_keys.ACTION, "success", revocations.list_event_keys(certificates, status))
+        revocations.record(task.vault, certificates, status)
     return status
 
 
@@ -202,7 +267,7 @@ def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping
     return lines
 
 
-def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
+def _remove_state(task: ControllerTask[protocol.Options], host: str) -> bool:
     """Remove this collection's state directory from a retired host, and return whether the host has changed.
 
     The central archive also stops expecting any keys on the host.
@@ -213,5 +278,5 @@ def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
         changed = reply.changed
         for warning in reply.warnings:
             task.warn(warning)
-    host_keys.clear_expected_keys(task.vault, task.params["host"])
+    host_keys.clear_expected_keys(task.vault, host)
     return changed

@@ -4,7 +4,7 @@
 
 """The controller side of key_services: update certificate copies, and follow the notification of the services.
 
-Only Ansible can run the service manager and the user's tasks, so the role services calls this module between them:
+The service manager (service_reloads.py) and the user's tasks run between these steps:
 
 1. Without ``observed``: the host updates the copies, and reports the pending keys.
 2. With the services' states: the host records which are running, and the result lists the reloads and restarts.

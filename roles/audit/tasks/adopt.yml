@@ -9,10 +9,10 @@
   run_once: true
 
 - name: Check the directory for the proposals
-  ansible.builtin.include_tasks: folder.yml
+  ansible.builtin.import_tasks: folder.yml
   vars:
-    __keyops_audit_folder: "{{ keyops_adopt_dir }}"
-    __keyops_audit_option: keyops_adopt_dir
+    __keyops_output_dirs:
+      keyops_adopt_dir: "{{ keyops_adopt_dir }}"
 
 - name: Search the host
   keyops.lifecycle.private_key_info:

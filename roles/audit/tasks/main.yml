@@ -9,16 +9,16 @@
   run_once: true
 
 - name: Check the output directory
-  ansible.builtin.include_tasks: folder.yml
+  ansible.builtin.import_tasks: folder.yml
   vars:
-    __keyops_audit_folder: "{{ keyops_audit_dir }}"
-    __keyops_audit_option: keyops_audit_dir
+    __keyops_output_dirs:
+      keyops_audit_dir: "{{ keyops_audit_dir }}"
 
 - name: Scan the hosts
-  ansible.builtin.include_tasks: gather.yml
+  ansible.builtin.import_tasks: gather.yml
 
 - name: Evaluate the fleet
-  ansible.builtin.include_tasks: judge.yml
+  ansible.builtin.import_tasks: judge.yml
 
 - name: Fix modes and owners
   ansible.builtin.include_tasks: fix.yml

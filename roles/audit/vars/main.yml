@@ -25,13 +25,6 @@ __keyops_audit_renewal: >-
   {{ by_host }}
 # The default of keyops_audit_paths: not every host has all of them. Other paths are reported if they are missing.
 __keyops_audit_usual_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
-# The inventory directory that contains the output directory, if any. Ansible skips names that begin with a dot.
-__keyops_audit_read_by_ansible: >-
-  {%- for source in ansible_inventory_sources | default([]) | select('directory') | map('realpath')
-        if (__keyops_audit_folder | realpath ~ '/').startswith(source.rstrip('/') ~ '/')
-        and '/.' not in (__keyops_audit_folder | realpath)[source | length:] -%}
-  {%- if loop.first -%}{{ source }}{%- endif -%}
-  {%- endfor -%}
 # The directory that contains the inventory. It is never an inventory directory itself, where Ansible would parse every file.
 __keyops_audit_parent: >-
   {%- set place = namespace(folder=inventory_dir | default('', true) | string) -%}

@@ -29,5 +29,9 @@
 
 - name: Note the issuer's result
   ansible.builtin.set_fact:
-    __keyops_revocation_attempts: >-
-      {{ __keyops_revocation_attempts + [{'certificates': __keyops_revocation.certificates, 'result': __keyops_revocation_result}] }}
+    __keyops_revocation_attempts: "{{ __keyops_attempts_so_far }}"
+    __keyops_revoked: "{{ __keyops_attempts_so_far | keyops.lifecycle.merged_revocations }}"
+  vars:
+    __keyops_attempts_so_far: >-
+      {{ (__keyops_revocation_attempts | default([]))[:__keyops_revocation_number]
+         + [{'certificates': __keyops_revocation.certificates, 'result': __keyops_revocation_result}] }}

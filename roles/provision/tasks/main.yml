@@ -16,11 +16,8 @@
       when: not (__keyops_prepares | bool)
   always:
     - name: Run the steps that require further tasks
-      ansible.builtin.include_tasks: rest.yml
-      when: >-
-        (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_tokens != []))
-        or (__keyops_provisioned is failed and __keyops_provisioned is changed)
-        or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.services_outdated | default(false)
+      ansible.builtin.include_tasks: "{{ 'rest.yml' if __keyops_is_unfinished | bool else 'services.yml' }}"
+      when: __keyops_is_unfinished | bool or __keyops_provisioned.services_outdated | default(false)
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

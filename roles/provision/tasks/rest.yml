@@ -31,12 +31,7 @@
           when: __keyops_provisioned.staged is defined and __keyops_waiting | length > 0
 
         - name: Update the services
-          ansible.builtin.include_role:
-            name: keyops.lifecycle.services
-            tasks_from: update.yml
-          vars:
-            __keyops_changed_keys: "{{ __keyops_provisioned.changed_keys }}"
-          when: __keyops_provisioned.services_outdated | default(false)
+          ansible.builtin.import_tasks: services.yml
 
 - name: Fail where a key is lost
   ansible.builtin.fail:

@@ -5,6 +5,11 @@
 __keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else keyops_keys }}"
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
+# Whether the keys themselves need further tasks, and not only their services.
+__keyops_is_unfinished: >-
+  {{ (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_tokens != []))
+     or (__keyops_provisioned is failed and __keyops_provisioned is changed)
+     or __keyops_has_lost | bool or __keyops_waiting | length > 0 }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
 # The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file.
 __keyops_unarchived: >-

@@ -13,15 +13,10 @@
     name: keyops.lifecycle.audit
     tasks_from: folder.yml
   vars:
-    __keyops_audit_folder: "{{ __keyops_folder.value }}"
-    __keyops_audit_option: "{{ __keyops_folder.key }}"
-  loop:
-    - {key: keyops_audit_dir, value: "{{ keyops_audit_dir }}"}
-    - {key: keyops_report_dir, value: "{{ keyops_report_dir }}"}
-    - {key: keyops_report_metrics_file, value: "{{ keyops_report_metrics_file | dirname }}"}
-  loop_control:
-    loop_var: __keyops_folder
-    label: "{{ __keyops_folder.key }}"
+    __keyops_output_dirs:
+      keyops_audit_dir: "{{ keyops_audit_dir }}"
+      keyops_report_dir: "{{ keyops_report_dir }}"
+      keyops_report_metrics_file: "{{ keyops_report_metrics_file | dirname }}"
 
 - name: Report the last audit
   keyops.lifecycle.fleet_report:

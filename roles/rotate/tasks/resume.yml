@@ -8,7 +8,7 @@
     __keyops_previous:
       progress: "{{ keyops_rotation.progress }}"
       certify_problems: "{{ __keyops_certify_problems | default({}) }}"
-      notification: "{{ __keyops_services.notification | default({}) }}"
+      notification: "{{ keyops_rotation.notification | default(__keyops_services.notification) | default({}) }}"
 
 - name: Run the next round
   ansible.builtin.include_tasks: round.yml

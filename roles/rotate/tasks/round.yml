@@ -21,7 +21,13 @@
   vars:
     __keyops_rotation_round: "{{ keyops_rotation.progress.requests }}"
     __keyops_changed_keys: "{{ keyops_rotation.progress.requests.announced }}"
-  when: __keyops_requests.served | length > 0
+  when: __keyops_requests.served | length > 0 and keyops_rotation.notification is undefined
+
+# The module returns a notification if it has notified the services itself, and one of them is down.
+- name: Note that a service has not come back, which stops later batches
+  ansible.builtin.set_fact:
+    __keyops_service_down: true
+  when: keyops_rotation.notification is defined
 
 - name: Continue
   ansible.builtin.include_tasks: resume.yml

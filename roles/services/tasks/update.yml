@@ -3,15 +3,16 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # A role that includes this file may set __keyops_changed_keys. The role rotate also sets __keyops_rotation_round.
-- name: Update the copies of certificates, and find the keys that services have not loaded
+- name: Update the copies of certificates, and reload or restart the services that lack their keys
   keyops.lifecycle.key_services:
     keys: "{{ __keyops_served_keys }}"
     changed_keys: "{{ __keyops_changed_keys | default([]) }}"
+    manage_services: true
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_services
-  failed_when: __keyops_services is failed and __keyops_services.notification is undefined  # notify.yml fails at its end
+  failed_when: __keyops_services is failed and __keyops_services.notification is undefined  # failed.yml fails after the other keys
   when: __keyops_served_keys | length > 0
 
-- name: Notify the services
-  ansible.builtin.include_tasks: notify.yml
+- name: Complete the notification
+  ansible.builtin.include_tasks: "{{ 'round.yml' if __keyops_services.notification.pending else 'failed.yml' }}"
   when: __keyops_services.notification is defined and (__keyops_services.notification.pending or __keyops_services.notification.errors) | length > 0

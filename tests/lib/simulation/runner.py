@@ -102,7 +102,7 @@ class Simulation:
         if real.is_success_of(run.playbook):
             self.unfinished = {subject: begun for subject, begun in self.unfinished.items() if begun != run}
         if real.is_success_of("retire_host") and not run.variables.get("keyops_rebuilt"):
-            self.world.hosts = [host for host in self.world.hosts if host.name != run.variables["keyops_host"]]
+            self.world.hosts = [host for host in self.world.hosts if host.name not in run.list_named_hosts()]
         return real.outcome
 
     def settle(self) -> None:

@@ -64,7 +64,7 @@ def test_inside_a_folder_of_inventories(tmp_path: Path, inventory: Path) -> None
     cases: dict[str, tuple[dict, dict]] = {
         "audit": ({"name": "keyops.lifecycle.audit"}, {"keyops_audit_dir": f"{tmp_path}/other/audits"}),
         "report": ({"name": "keyops.lifecycle.report"}, {"keyops_report_dir": f"{inventory}/report"}),
-        "hidden": (look, {"__keyops_audit_folder": str(hidden), "__keyops_audit_option": "keyops_audit_dir"}),
+        "hidden": (look, {"__keyops_output_dirs": {"keyops_audit_dir": str(hidden)}}),
     }
     tasks = [
         {

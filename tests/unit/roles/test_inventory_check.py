@@ -45,6 +45,8 @@ def test_playbooks_check_or_run_a_role_that_does(path: Path) -> None:
         play = yaml.safe_load(path.with_name(imported).read_text())[-1]
     if role := play.get("vars", {}).get("__keyops_role"):
         play = {"tasks": yaml.safe_load((path.parent / f"tasks/run_{role}.yml").read_text())}
+    if path.stem == "compromise":  # its work spans several plays
+        play = {"tasks": yaml.safe_load(path.read_text())[1]["tasks"] + play["tasks"]}
     assert "roles" in play or re.search("(include|import)_role", str(play["tasks"])) or checks(play["tasks"])
 
 

@@ -88,7 +88,10 @@ def check_retirement(step: Transition) -> Iterator[str]:
         return
     newly_revoked = step.after.revoked - step.before.ever_revoked
     for host in step.world.hosts:
-        if host.name == step.run.variables["keyops_host"] or host.is_out_of_service:
+        if host.name in step.run.list_named_hosts():
+            if step.is_mistyped or step.after.vault.is_out_of_service(host.name):  # otherwise it has failed its check
+                continue
+        elif host.is_out_of_service:
             continue
         for name, item in host.list_present_items().items():
             key = step.after.find_key(item["key"])

@@ -13,7 +13,7 @@ import json
 import os
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import SimpleNamespace
 from unittest import mock
 
@@ -82,10 +82,22 @@ def _run_action(call: Call) -> dict:
     displayed: list[str] = []
     action._display = SimpleNamespace(warning=displayed.append, display=displayed.append)
     action.run_module = functools.partial(_run_on_host, call, task)
+    action.run_action = functools.partial(_run_nested, call, task, displayed)
 
     with _own_process():
         result = action.run(task_vars=dict(call.variables.unevaluated))
     return _serialize({**result, "displayed": displayed})
+
+
+def _run_nested(
+    call: Call, task: SimpleNamespace, displayed: list[str], name: str, options: dict, _variables: dict
+) -> dict:
+    """Run an action that another one has started within its task."""
+    result = run(replace(call, action=name, options=options, check_mode=task.check_mode))
+    if result.get("unreachable"):
+        raise AnsibleConnectionFailure(result["msg"])
+    displayed.extend(result.pop("displayed", ()))
+    return result
 
 
 @contextlib.contextmanager

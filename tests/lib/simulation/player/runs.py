@@ -21,6 +21,11 @@ class Run:
     limit: str | None = None
     check_mode: bool = False
 
+    def list_named_hosts(self) -> list[str]:
+        """Return the names in ``keyops_host``."""
+        names = self.variables["keyops_host"]
+        return names.split(",") if isinstance(names, str) else names
+
     def __str__(self) -> str:
         """Return the command as an operator would type it."""
         words = [self.playbook]

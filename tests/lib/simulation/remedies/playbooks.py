@@ -127,7 +127,7 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
-    is_host_gone = name and simulation.world.find_host(name) is None
+    is_host_gone = name and not all(map(simulation.world.find_host, name.split(",")))
     key_id = failed.variables.get("keyops_unfreeze")
     is_freeze_gone = key_id and not simulation.state.vault.has(f"freezes/{key_id}/")
     is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)

@@ -87,6 +87,42 @@ def retire_host(simulation: Simulation, choices: Choices) -> None:
     _begin(simulation, host.name, Run("retire_host", variables), manner)
 
 
+@step("hosts", weight=1)
+def scale_in(simulation: Simulation, choices: Choices) -> None:
+    """Give a host a twin with copies of its keys, provision that, and retire both in one run."""
+    world = simulation.world
+    in_service = [host for host in world.hosts if host.name not in simulation.unfinished]
+    candidates = [host for host in in_service if host.list_copyable_keys()]
+    first = choices.one("host", candidates if len(in_service) > 1 and len(world.hosts) < inventory.MAX_HOSTS else [])
+    is_gone = choices.flag("gone", 0.25)
+    is_twin_unreachable = choices.flag("unreachable", 0.25)
+    manner = Manner.choose(choices)
+    twin = _add_twin(simulation, first)
+    if not simulation.run(Run("provision", limit=twin.name)).succeeded:
+        return
+
+    twin.is_reachable = not is_twin_unreachable
+    variables = {"keyops_host": f"{first.name},{twin.name}", "keyops_reason": "fewer hosts"}
+    if is_gone:
+        variables["keyops_host_is_gone"] = True
+    run = Run("retire_host", variables)
+    for host in (first, twin):
+        host.is_out_of_service = True
+        simulation.unfinished[host.name] = run
+        if is_gone:
+            host.install()
+            world.hosts.remove(host)
+    simulation.run(run, manner)
+
+
+def _add_twin(simulation: Simulation, host: Host) -> Host:
+    """Add a host with copies of another's keys."""
+    twin = simulation.world.add_host()
+    for name in host.list_copyable_keys():
+        twin.copy_key(host, name)
+    return twin
+
+
 @step("hosts", weight=1.5)
 def replace_host(simulation: Simulation, choices: Choices) -> None:
     """Move a host's services to a new machine with copies of their keys, provision that, and retire the old host."""
@@ -94,9 +130,7 @@ def replace_host(simulation: Simulation, choices: Choices) -> None:
     candidates = [host for host in world.hosts if host.name not in simulation.unfinished and host.list_copyable_keys()]
     old_host = choices.one("host", candidates if len(world.hosts) < inventory.MAX_HOSTS else [])
     manner = Manner.choose(choices)
-    new_host = world.add_host()
-    for name in old_host.list_copyable_keys():
-        new_host.copy_key(old_host, name)
+    new_host = _add_twin(simulation, old_host)
     if simulation.run(Run("provision", limit=new_host.name)).succeeded:
         old_host.is_out_of_service = True
         retirement = Run("retire_host", {"keyops_host": old_host.name, "keyops_reason": "replaced"})

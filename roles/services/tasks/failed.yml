@@ -2,14 +2,6 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Notify the services of the new keys
-  ansible.builtin.include_tasks: round.yml
-  when: __keyops_services.notification.pending | length > 0
-
-- name: Notify the services of the keys that were restored
-  ansible.builtin.include_tasks: round.yml
-  when: __keyops_services.notification.pending | length > 0
-
 - name: Note that a service has not come back, which stops later batches
   ansible.builtin.set_fact:
     __keyops_service_down: true

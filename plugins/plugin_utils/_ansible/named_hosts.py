@@ -1,0 +1,31 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read a selection of hosts by name. It is never a pattern, so that nothing irreversible reaches an unnamed host."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+#: The inventory names that Ansible accepts for ``hosts: localhost``.
+_CONTROLLER_NAMES = ("localhost", "127.0.0.1", "::1")
+
+
+def parse(value: object) -> list[str]:
+    """Return the distinct names in a list, or in text that separates them with commas."""
+    if value is None:
+        return []
+    text = ",".join(map(str, value)) if isinstance(value, (list, tuple)) else str(value)
+    names = [name.strip() for name in text.split(",")]
+    return list(dict.fromkeys(name for name in names if name))
+
+
+def assign(names: Iterable[str], available: Collection[str]) -> dict[str, list[str]]:
+    """Group the names by the host whose tasks handle them: each available host itself, and otherwise the controller."""
+    controller = next((name for name in _CONTROLLER_NAMES if name in available), _CONTROLLER_NAMES[0])
+    assigned: dict[str, list[str]] = {}
+    for name in names:
+        host = name if name in available else controller
+        assigned.setdefault(host, []).append(name)
+    return assigned
