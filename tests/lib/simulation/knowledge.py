@@ -31,7 +31,7 @@ def record(step: Transition) -> None:
 
 
 def _record_departure(step: Transition) -> None:
-    owner = step.run.variables.get("keyops_departed_owner")
+    owner = step.run.variables.get("keyops_departed_owner", "").lower()
     if step.run.variables.get("keyops_returned"):
         step.ledger.told.departed.discard(owner)
     elif owner:

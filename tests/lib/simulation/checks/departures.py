@@ -13,7 +13,7 @@ from simulation.checks.transition import Transition, require
 
 def check_departure(step: Transition) -> Iterator[str]:
     """Require that a departure revokes each known certificate of the person, and no other."""
-    owner = step.run.variables.get("keyops_departed_owner")
+    owner = step.run.variables.get("keyops_departed_owner", "").lower()
     if not owner or step.run.variables.get("keyops_returned") or not step.is_success_of("compromise"):
         return
     told = step.ledger.told
