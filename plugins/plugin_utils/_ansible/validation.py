@@ -30,12 +30,28 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
         if not isinstance(secret, str) or secret == _masking.MASK:
             raise OptionError(f"{name}: it must be a string; put it in quotes (a masked value is not a passphrase)")
     options, warnings = typed.read(spec, given)
-    validation = ArgumentSpecValidator(spec).validate(options)
+    validation = ArgumentSpecValidator(_unmark_dictionaries(spec)).validate(options)
     if validation.error_messages:
         # Validate again without the secrets, because Ansible's messages quote values.
         masked = ArgumentSpecValidator(spec).validate(_masking.mask(spec, options))
         raise OptionError("; ".join(map(_format_validation_error, masked.errors)) or "a secret is malformed")
     return validation.validated_parameters, [*warnings, *_mistaken_secrets.list_warnings(spec, given)]
+
+
+def _unmark_dictionaries(spec: ArgumentSpec) -> ArgumentSpec:
+    """Return the spec without ``no_log`` on dictionaries, such as an issuer.
+
+    ansible-core 2.22 would mask each of their values in all later output: the role ``tls`` in a path, or ``days`` in
+    a key ID. The secrets among them are registered when they are validated with the issuer's own spec.
+    """
+    unmarked = {}
+    for name, option in spec.items():
+        unmarked[name] = dict(option)
+        if option.get("type") == "dict":
+            unmarked[name].pop("no_log", None)
+        if "options" in option:
+            unmarked[name]["options"] = _unmark_dictionaries(option["options"])
+    return unmarked
 
 
 def _format_validation_error(error: Exception) -> str:

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 
 _REFERENCE = re.compile(r"\{\{\s*(\w+)\s*\}\}")
-_UNDEFINED = re.compile(r"'\w+' is undefined|has no attribute '\w+'")
+_UNDEFINED = re.compile(r"'\w+' is undefined|has no attribute '\w+'|undefined variable: \w+|variable '\w+' is not set")
 _FAILED_LOOKUP = re.compile(r"(?:lookup plugin '[\w.]+'|'[\w.]+' lookup).*")
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 
 
@@ -35,7 +36,10 @@ class PredictedVault(Vault):
         prefixes = {path.rpartition("/")[0] for path in objects}
         taken: set[str] = set()
         for prefix in prefixes:
-            taken.update(self.list(f"{prefix}/"))
+            try:
+                taken.update(self.list(f"{prefix}/"))
+            except VaultForbidden:  # a duty may create notes that it may not list; notes are never destroyed
+                taken.update(self.exists(path for path in objects if path.startswith(f"{prefix}/")))
 
         created = objects.keys() - taken
         for path in created:

@@ -32,6 +32,7 @@ REFUSED = [
     ("restorer", {"logins": LOGINS}, "logins.restorer.secret_id: it uses an undefined value ('absent' is undefined)"),
     ("auditor", {"logins": LOGINS}, "logins.auditor.secret_id: a lookup failed"),
     ("auditor", {"logins": {"auditor": {"token": SECRET + "{{ ! }}"}}}, "token: its template is invalid"),
+    ("auditor", {"token": "{{ lookup('env', 'UNSET_TOKEN', default=undef()) }}"}, "token: it uses an undefined value"),
     ("auditor", "{{ team_logins.restorer | combine({}) }}", "keyops_vault: "),
     ("auditor", {"token": SECRET, "logins": {"archiver": {}}}, "logins.auditor: is missing"),
     ("auditor", {"logins": {"auditer": {}}}, "logins.auditer: there is no such duty"),

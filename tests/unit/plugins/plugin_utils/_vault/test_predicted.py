@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
@@ -41,3 +42,14 @@ def test_a_destroyed_object_is_hidden_and_its_name_stays_taken(vault):
 def test_a_callers_view_is_reused(vault):
     view = PredictedVault.of(vault)
     assert PredictedVault.of(view) is view
+
+
+def test_a_write_is_predicted_without_permission_to_list(vault, monkeypatch):
+    def refuse(*_arguments: object) -> None:
+        raise VaultForbidden("the archiver may not list freezes")
+
+    vault.create({"freezes/owner/1": b"old"})
+    monkeypatch.setattr(vault, "_list", refuse)
+    view = PredictedVault.of(vault)
+    assert view.create({"freezes/owner/1": b"new", "freezes/owner/2": b"new"}) == {"freezes/owner/2"}
+    assert not view.create({"freezes/owner/2": b"newer"})
