@@ -14,7 +14,7 @@ description:
   - Expands C(~), and resolves a relative path against the directory in which Ansible was started.
   - An empty value or a PKCS#11 URI is returned as it is.
 author: keyops.lifecycle maintainers (@keyops)
-positional: _input, search_path
+positional: search_path
 options:
   _input:
     description: The path.
