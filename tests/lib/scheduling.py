@@ -26,7 +26,14 @@ from prometheus_client.parser import text_string_to_metric_families
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 WITH_ENV = str(CHECKOUT / "tests/tools/with-env")
-_VARIABLES = ("ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH", "ANSIBLE_HOME", "ANSIBLE_LOCAL_TEMP")
+_VARIABLES = (
+    "ANSIBLE_CALLBACK_PLUGINS",
+    "ANSIBLE_COLLECTIONS_PATH",
+    "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH",
+    "ANSIBLE_HOME",
+    "ANSIBLE_LOCAL_TEMP",
+    "PYTHONPYCACHEPREFIX",
+)
 
 
 @dataclass

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import atexit
 import gc
-import hashlib
 import importlib
 import marshal
 import os
@@ -20,16 +19,15 @@ import selectors
 import signal
 import socket
 import sys
-import tempfile
-import threading
 import traceback
 import types
 from contextlib import suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import derived_keys
+import warm_ansible
 
 #: The packages of modules: ``ansible.legacy`` has those beside a playbook.
 _MODULES = re.compile(r"(ansible|\.plugins)\.(modules|legacy)\b")
@@ -41,32 +39,13 @@ def run(requests: socket.socket, notes: Path, plays: bool) -> NoReturn:
     try:
         derived_keys.share_in(str(notes))
         if plays:
-            importlib.import_module("ansible.cli.playbook")
-            share_bytecode_in(notes)
+            warm_ansible.load()
         else:
             look_like_a_host(notes)
         WarmProcess(requests, notes, plays).serve()
     except BaseException:  # noqa: BLE001 - it is shown; the clients go on by themselves
         traceback.print_exc()
     os._exit(0)
-
-
-def share_bytecode_in(directory: Path) -> None:
-    """Make Ansible's loader of collections, which has no cache, compile each source only once for all plays."""
-    from ansible.utils.collection_loader import _collection_finder
-
-    def compile_once(source: bytes | str, filename: str, **options: Any) -> types.CodeType:
-        content = source if isinstance(source, bytes) else source.encode()
-        path = directory / f"compiled-{hashlib.sha256(os.fsencode(filename) + content).hexdigest()}"
-        if path.exists():
-            return marshal.loads(path.read_bytes())
-        code = compile(source, filename, **options)
-        draft = directory / f"compiling-{os.getpid()}-{threading.get_ident()}"
-        draft.write_bytes(marshal.dumps(code))
-        draft.replace(path)
-        return code
-
-    _collection_finder.compile = compile_once
 
 
 def look_like_a_host(packages: Path) -> None:
@@ -172,12 +151,10 @@ class WarmProcess:
         os.environ.clear()
         os.environb.update(environment)
         if self.plays:
-            take_own_folder()
+            warm_ansible.start_play()
         before = set(sys.modules)
         code = execute(arguments)
-        loaded = [name for name in sys.modules if name not in before and not _MODULES.search(name)]
-        if self.plays:  # the collections' loader is not at work before a play
-            loaded = [name for name in loaded if not name.startswith("ansible_collections")]
+        loaded = [name for name in sys.modules if name not in before and self.may_preload(name)]
         (self.notes / str(os.getpid())).write_text("\n".join(loaded))
         atexit._run_exitfuncs()
         if "pkcs11" in sys.modules:
@@ -185,6 +162,12 @@ class WarmProcess:
         sys.stdout.flush()
         sys.stderr.flush()
         os._exit(code)
+
+    def may_preload(self, name: str) -> bool:
+        """Return whether a Python module that a program has loaded is to be imported for the next ones."""
+        if self.plays:
+            return warm_ansible.may_preload(name)
+        return not _MODULES.search(name)
 
 
 def execute(arguments: list[str]) -> int:
@@ -200,13 +183,3 @@ def execute(arguments: list[str]) -> int:
         traceback.print_exc()
         return 1
     return 0
-
-
-def take_own_folder() -> None:
-    """Ansible makes its temporary folder when it is loaded, so here that would be the folder of all plays."""
-    from ansible import constants
-    from ansible.utils.path import cleanup_tmp_file
-
-    common = Path(constants.DEFAULT_LOCAL_TMP).parent
-    constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(prefix=f"ansible-local-{os.getpid()}", dir=common)
-    atexit.register(cleanup_tmp_file, constants.DEFAULT_LOCAL_TMP, warn=True)

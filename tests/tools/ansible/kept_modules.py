@@ -9,18 +9,21 @@ CPU. Here the folder in which it looks for what it has packed is a link to one b
 sources and for the versions of Ansible and Python. An ansible-core that looks elsewhere packs as ever.
 
 Into what is kept goes the bytecode, too: each task on a host would compile a hundred files again, which is half of the
-time of its imports. A host with another version of Python ignores it.
+time of its imports. A host with another version of Python ignores it. A warm process (preload.py) has all but
+the module itself loaded, so it gets no other bytecode, and a payload of less than half the size.
 """
 
 from __future__ import annotations
 
 import base64
 import dataclasses
+import gc
 import hashlib
 import importlib.util
 import io
 import marshal
 import platform
+import sys
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -37,7 +40,12 @@ short_description: Keep packed modules from run to run
 description: For the tests of this checkout alone.
 """
 
-_KEPT = Path(__file__).resolve().parents[3] / ".build" / "cache" / "modules"
+_TOOLS = Path(__file__).resolve().parents[1]
+_KEPT = _TOOLS.parents[1] / ".build" / "cache" / "modules"
+
+sys.path.append(str(_TOOLS))
+compiled_sources = importlib.import_module("compiled_sources")
+sys.path.pop()
 
 
 def state_of_sources() -> str:
@@ -51,30 +59,46 @@ def state_of_sources() -> str:
     return state.hexdigest()
 
 
-def with_bytecode(packed: bytes) -> bytes:
-    """The packed module, with the bytecode of each file beside it."""
-    content = io.BytesIO()
-    with (
-        zipfile.ZipFile(io.BytesIO(base64.b64decode(packed))) as source,
-        zipfile.ZipFile(content, "w", zipfile.ZIP_DEFLATED) as target,
-    ):
-        for name in source.namelist():
-            text = source.read(name)
-            target.writestr(name, text)
-            if name.endswith(".py"):
-                code = compile(text, name, "exec", dont_inherit=True)
+def add_bytecode(packed: bytes, module_utils: bool) -> bytes:
+    """Return the packed module with bytecode added: either that of its module_utils, or that of its other files."""
+    content = io.BytesIO(base64.b64decode(packed))
+    with zipfile.ZipFile(content, "a", zipfile.ZIP_DEFLATED) as archive:
+        for name in archive.namelist():
+            if name.endswith(".py") and ("/module_utils/" in name) == module_utils:
+                code = compiled_sources.compile_once(archive.read(name), name, mode="exec", dont_inherit=True)
                 # What stands behind the magic number says that nobody needs to compare it with the source (PEP 552).
-                target.writestr(f"{name}c", importlib.util.MAGIC_NUMBER + b"\1" + bytes(11) + marshal.dumps(code))
+                archive.writestr(f"{name}c", importlib.util.MAGIC_NUMBER + b"\1" + bytes(11) + marshal.dumps(code))
     return base64.b64encode(content.getvalue())
 
 
 def keep_bytecode() -> None:
-    """Let Ansible write what it packs with its bytecode; ansible-core before 2.19 keeps it in another form."""
+    """Let Ansible add bytecode to what it packs; ansible-core before 2.19 keeps it in another form."""
     kept: Any = getattr(module_common, "_CachedModule", None)
-    if kept is None:
+    if kept is None or kept.dump.__module__ != module_common.__name__:  # or an earlier call has replaced it
         return
-    write = kept.dump
-    kept.dump = lambda self, path: write(dataclasses.replace(self, zip_data=with_bytecode(self.zip_data)), path)
+    dump = kept.dump
+    load = kept.load
+    build = module_common._find_module_utils
+
+    def dump_with_own_bytecode(module: Any, path: str) -> None:
+        dump(dataclasses.replace(module, zip_data=add_bytecode(module.zip_data, module_utils=False)), path)
+
+    def load_with_all_bytecode(path: str) -> Any:
+        module = load(path)
+        compiled = Path(f"{path}.compiled")
+        if not compiled.exists():
+            compiled_sources.write_atomically(compiled, add_bytecode(module.zip_data, module_utils=True))
+        return dataclasses.replace(module, zip_data=compiled.read_bytes())
+
+    def build_for_target(**options: Any) -> Any:
+        is_local = options["task_vars"].get("ansible_connection") == "local"
+        # A test host has a warm process only for root. Either payload works anywhere, so a wrong guess costs only time.
+        is_warm = "warm_process" in sys.modules and (is_local or options["become_plugin"])
+        kept.load = load if is_warm else load_with_all_bytecode
+        return build(**options)
+
+    kept.dump = dump_with_own_bytecode
+    module_common._find_module_utils = build_for_target
 
 
 class CallbackModule(CallbackBase):
@@ -88,6 +112,10 @@ class CallbackModule(CallbackBase):
         super().__init__()
         # Ansible looks for results a thousand times a second, which costs CPU where several plays wait.
         constants.DEFAULT_INTERNAL_POLL_INTERVAL = 0.01
+        # A worker that looks for garbage copies all the memory that it has inherited.
+        gc.freeze()
+        gc.set_threshold(100_000, 50, 100)
+        compiled_sources.use_for_collections()
         keep_bytecode()
         kept = _KEPT / state_of_sources()
         kept.mkdir(parents=True, exist_ok=True)

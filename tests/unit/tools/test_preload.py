@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -73,3 +75,28 @@ print(sum(name.startswith("derived-") for name in os.listdir(directory)), file=s
     shared, counts = run(module, tmp_path, sys.executable, SERVER, shell=shell)
     assert shared == computed
     assert counts.split() == ["3", "3"]
+
+
+def test_the_workers_of_a_play_share_their_logins_and_plays_do_not(tmp_path: Path) -> None:
+    """The first play has its own Python, so it shows that the collection creates the cache before Ansible forks."""
+    lookup = """
+import sys
+from ansible.plugins.lookup import LookupBase
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
+
+class LookupModule(LookupBase):
+    def run(self, terms, variables):
+        count = (token_cache.get_value("count") or 0) + 1
+        token_cache.set_value("count", count)
+        return [f"<{count} {'warm' if 'warm_process' in sys.modules else 'own'}>"]
+"""
+    (tmp_path / "lookup_plugins").mkdir()
+    (tmp_path / "lookup_plugins/count.py").write_text(lookup)
+    count = {"debug": {"msg": "{{ lookup('count') }}"}}
+    tasks = [{"keyops.lifecycle.lifecycle_log_info": {}, "when": False}, count, count]
+    (tmp_path / "play.json").write_text(json.dumps([{"hosts": "localhost", "gather_facts": False, "tasks": tasks}]))
+
+    shell = "for run in 1 2 3 4; do ansible-playbook play.json </dev/null; done"
+    printed, errors = run("", tmp_path, sys.executable, SERVER, shell=shell)
+
+    assert re.findall("<(.*)>", printed) == ["1 own", "2 own"] + ["1 warm", "2 warm"] * 3, errors
