@@ -17,6 +17,8 @@ import prerequisites
 import pytest
 
 _SHELLS = ("bash", "sh", "/bin/sh")
+#: No pytest test starts these, and `make test` does not install them.
+_SOAK_PACKAGES = ("e2fsprogs", "qemu-system-x86")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -25,7 +27,7 @@ def pytest_configure(config: pytest.Config) -> None:
     missing_programs = {}
     for package, items in prerequisites.PACKAGES.items():
         for item in items:
-            if not prerequisites.is_installed(item):
+            if package not in _SOAK_PACKAGES and not prerequisites.is_installed(item):
                 missing_programs[item] = package
     # Python calls the hook for every audited event, so it is installed only if a program is missing.
     if missing_programs:
