@@ -15,6 +15,7 @@ newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_ve
 warm := python tests/tools/preload.py
 # A test that has not ended after 40 minutes fails with a traceback of where it waits. Beside the other stages, the longest takes 15.
 no_hang := -o faulthandler_timeout=2400 -o faulthandler_exit_on_timeout=true
+slowest := --durations=25
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
 with_leak_hunt := static unit-host ansible-lint docs
@@ -123,12 +124,22 @@ machine:
 	@tests/tools/system-packages
 	@if [ "$$(id -u)" -eq 0 ] && ! command -v micromamba >/dev/null; then $(MAKE) conda-forge; fi
 
+# One after another, since they share uv and the Pythons.
+.PHONY: environments
+environments:
+	@for target in setup agent newest-environment vault-servers; do $(MAKE) $$target; done
+
+# The first fleet would build it too. Here it is built while the environments are installed, so it uses none of them.
+.PHONY: fleet-tree
+fleet-tree:
+	@KEYOPS_VENV=$(build)/no-venv $(run) $(needs) $@ $(fleet) -- tests/fleet/build-tree
+
 .PHONY: test
 test: export KEYOPS_LEFT_OUT := $(left_out)
 test: machine ## Run all tests that this user can run on this machine, and list the others
 	@mkdir -p $(build)
 	@: >"$(left_out)"
-	@$(MAKE) setup agent newest-environment vault-servers
+	@$(MAKE) -j 2 environments fleet-tree
 	$(step) "several stages at a time, since they wait as well as work; each is shown when it has ended"
 	@rm -rf $(build)/failed
 	@$(at_once) -j 2 leak-hunt $(with_leak_hunt) || tests/tools/stage --failed
@@ -162,7 +173,7 @@ on_newest := tests/integration/test_encrypted_variables.py tests/integration/tes
 .PHONY: unit
 unit: newest-environment ## Run the unit tests on the newest platform
 	$(step) "unit tests: newest ansible-core, Python and libraries"
-	@$(newest) tests/tools/stage unit $(warm) pytest $(no_hang) -n 2 tests/unit $(on_newest)
+	@$(newest) tests/tools/stage unit $(warm) pytest $(no_hang) $(slowest) -n 2 tests/unit $(on_newest)
 
 .PHONY: unit-host
 unit-host: collection ## Run the unit tests of the code for hosts on the oldest platform
@@ -172,7 +183,7 @@ unit-host: collection ## Run the unit tests of the code for hosts on the oldest 
 run-unit-host:
 	@tests/tools/venv $(build)/venv-host host 3.9
 	$(step) "unit tests of the host's half: oldest Python and libraries"
-	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest tests/unit/plugins/module_utils tests/unit/test_vectors.py
+	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest $(slowest) tests/unit/plugins/module_utils tests/unit/test_vectors.py
 
 .PHONY: simulate
 simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; REPLAY=file repeats a list of commands)
@@ -245,7 +256,7 @@ hashicorp: vault-servers ## Test privileges, logins, faults, migration, the PKI 
 .PHONY: leak-hunt
 leak-hunt: setup ## Search everything that a full key lifecycle leaves behind for secrets (root)
 	$(step) "leak hunt: a whole story, and a search of all that it leaves behind"
-	@$(run) tests/tools/stage leak-hunt pytest tests/integration/test_leak_hunt.py
+	@$(run) tests/tools/stage leak-hunt pytest $(slowest) tests/integration/test_leak_hunt.py
 
 .PHONY: molecule-hsm
 molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts (root)
@@ -268,7 +279,7 @@ molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host,
 .PHONY: integration
 integration: setup agent ## Run the other integration tests
 	$(step) "integration tests: four files at a time, since they wait as well as work"
-	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
+	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) $(slowest) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
 
 .PHONY: newest
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)

@@ -8,7 +8,15 @@ from __future__ import annotations
 
 import pytest
 
-_LONGEST = [f"test_{name}" for name in ("openbao_faults", "schedule", "openbao_privileges", "rotation", "certificates")]
+_LONGEST = [
+    "test_openbao_faults",
+    "test_schedule",
+    "test_openbao_privileges",
+    "test_rotation",
+    "test_certificates",
+    "test_tutorial",
+    "test_simulation",
+]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
