@@ -11,7 +11,7 @@ name: output_problems
 short_description: Explain why reports cannot be written to directories
 version_added: 1.1.0
 description:
-  - A directory must have an absolute path, and Ansible must not read its files as an inventory.
+  - A directory must be set, and Ansible must not read its files as an inventory.
 author: keyops.lifecycle maintainers (@keyops)
 positional: sources
 options:
@@ -43,17 +43,17 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+
 
 def output_problems(directories: Mapping[str, object], sources: Sequence[str]) -> list[str]:
-    """Return a message for each directory that is unset, relative, or inside an inventory directory."""
+    """Return a message for each directory that is unset or inside an inventory directory."""
     problems = []
     for variable, value in directories.items():
-        directory = str(value or "")
+        directory = controller_paths.resolve(str(value or ""))
         remedy = f"Set {variable} to the absolute path of a directory on the controller."
         if not directory:
             problems.append(f"The inventory is not a file, so there is no default directory. {remedy}")
-        elif not os.path.isabs(directory):
-            problems.append(f"{directory} is not an absolute path. {remedy}")
         elif inventory := _find_enclosing_inventory(directory, sources):
             problems.append(
                 f"{directory} is inside the inventory directory {inventory}, where Ansible reads every file as an "

@@ -91,8 +91,9 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
     for agent in team.scene.agents:
         agent.prove(team.scene.vault_path, vault=team.root)
 
-    team.run("auditor", "status verify_log audit", keyops_status_file="status.json")
-    assert (team.directory / "status.json").exists()
+    paths = {"keyops_status_file": "status.json", "keyops_audit_dir": "audit", "keyops_report_metrics_file": "a.prom"}
+    team.run("auditor", "status verify_log audit", **paths)
+    assert all((team.directory / path).exists() for path in paths.values())
 
     public_key = story.openssl("pkey", "-in", team.key, "-pubout")
     team.key.unlink()

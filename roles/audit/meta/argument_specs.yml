@@ -60,14 +60,14 @@ argument_specs:
         default: []
       keyops_audit_dir:
         description:
-          - Absolute path of the directory on the controller for C(audit.json), the summaries in C(history), and the head of the
+          - Directory on the controller for C(audit.json), the summaries in C(history), and the head of the
             event log. The default is C(keyops-audit) next to the inventory file or directory.
           - Required if the inventory is not a file or directory. It must be outside an inventory directory, because Ansible reads
             all files there.
         type: path
       keyops_adopt_dir:
         description: >-
-          Directory on the controller where the playbook adopt writes C(HOST.yml), an absolute path. The default is
+          Directory on the controller where the playbook adopt writes C(HOST.yml). The default is
           C(keyops-adopt) next to the inventory. The restrictions of O(keyops_audit_dir) apply.
         type: path
       keyops_audit_trust_anchors:

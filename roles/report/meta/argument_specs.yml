@@ -11,7 +11,7 @@ argument_specs:
     options:
       keyops_audit_dir:
         description:
-          - Absolute path of the directory on the controller for C(audit.json), the summaries in C(history), and the head of the
+          - Directory on the controller for C(audit.json), the summaries in C(history), and the head of the
             event log. The default is C(keyops-audit) next to the inventory file or directory.
           - Required if the inventory is not a file or directory. It must be outside an inventory directory, because Ansible reads
             all files there.

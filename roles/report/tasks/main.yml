@@ -16,7 +16,7 @@
     __keyops_output_dirs:
       keyops_audit_dir: "{{ keyops_audit_dir }}"
       keyops_report_dir: "{{ keyops_report_dir }}"
-      keyops_report_metrics_file: "{{ keyops_report_metrics_file | dirname }}"
+      keyops_report_metrics_file: "{{ keyops_report_metrics_file | keyops.lifecycle.controller_path | dirname }}"
 
 - name: Report the last audit
   keyops.lifecycle.fleet_report:
