@@ -127,7 +127,10 @@ def _add_host(context: Context, table: journal.Table) -> journal.Entries:
 
 
 def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tuple[_Key, _Key] | None:
-    """Return the newest key that only one of two hosts has, and a key of the other host; None if there is none."""
+    """Return a key that only one of two hosts has, and a key of the other host; None if there is none.
+
+    The first is the one to share: the oldest, which senders know best, unless a rotation has replaced it on a host.
+    """
     unshared_ids = {key.key_id for key in first} ^ {key.key_id for key in second}
     if not unshared_ids:
         return None
@@ -136,7 +139,9 @@ def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tup
     banned = bans.find(vault, [key.key_id for key in keys])
     usable = [key for key in keys if key.digest not in revoked and key.key_id not in banned]
 
-    source = max((key for key in usable if key.key_id in unshared_ids), default=None)
+    replaced_ids = {note["key_id"] for note in key_notes.read_replacements(vault, unshared_ids)}
+    unshared = [key for key in usable if key.key_id in unshared_ids]
+    source = min(unshared, key=lambda key: (key.key_id in replaced_ids, key), default=None)
     if source is None:
         return None
     target = max((key for key in usable if key.host != source.host), default=None)

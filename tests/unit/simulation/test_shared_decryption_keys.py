@@ -89,8 +89,8 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     outcome = run(simulation, "provision")
     assert WARNING in outcome.screen
     assert WARNING in simulation.run(Run("provision", check_mode=True)).screen
-    follow_warning(simulation, outcome, first, "old")
-    assert_decrypts(second, first)
+    follow_warning(simulation, outcome, second, "own")
+    assert_decrypts(first, second)
     run(simulation, "audit")
     assert simulation.counts["sharing: the audit accepts declared copies"]
 
@@ -98,7 +98,7 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     key_id = pki.compute_key_id(read_certificate(first).public_key())
     outcome = run(simulation, "rotate", first, keyops_rotate_key_ids=[key_id])
     assert WARNING in outcome.screen
-    follow_warning(simulation, outcome, second, "old")
+    follow_warning(simulation, outcome, second, "shared")
     assert_decrypts(first, second)
     assert WARNING not in run(simulation, "rotate").screen
     run(simulation, "audit")
@@ -148,8 +148,7 @@ def test_sharers_have_one_certificate_through_renewals(simulation, is_ca_on_cont
     assert WARNING not in run(simulation, "provision", second, CAREFULLY).screen
     assert get_file(first, "certificate").read_bytes() == get_file(second, "certificate").read_bytes()
 
-    if is_ca_on_controller:
-        get_file(first, "certificate").unlink()
+    get_file(first, "certificate").unlink()
     run(simulation, "provision", first)
     assert_decrypts(second, first)
 
