@@ -232,7 +232,7 @@ def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     """Yield a run summary entry for each key whose recovery the host requested, and one if that task failed."""
     yield from _read_failure(variables, "keyops_request")
-    for request in variables.get("__keyops_requests_by_owner") or [variables.get("keyops_request", {})]:
+    for request in variables.get("__keyops_requests_by_owner", [variables.get("keyops_request", {})]):
         yield from (_Outcome(row, "requested") for row in request.get("results") or ())
 
 

@@ -75,7 +75,7 @@ def test_the_auditor_sees_the_certificates_that_the_archiver_records(
     issuer = {"authority": {"key": str(ca.key_path), "certificate": str(ca.certificate_path), "days": 90}}
     request = {"path": f"{host.folder}/www.csr", "subject": "CN=www.example.com", "extended_key_usage": ["serverAuth"]}
     item = {"key": f"{host.folder}/www.key", "usage": "authentication", "algorithm": "ec-p256", "request": request}
-    options = {"keys": [item], "issuer": issuer, "vault": vaults["archiver"]}
+    options = {"keys": [item], "issuer": issuer, "key_owner": "web1", "vault": vaults["archiver"]}
     host.run("provisioned_keys", **options)
     old_id = key_id(host.folder / "www.key")
     host.run("rotated_keys", key_ids=[old_id[:8]], **options)

@@ -128,11 +128,13 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
         aims.append("renew the CRL")
     if summary["unverified"]:
         aims.append("notify and verify the services")
-    if summary["unknown"]:
-        aims.append("inspect the keys whose certificates are unknown")
     if aims:
         text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
         yield _Step(offer(text, "run", playbook="rotate"), "rotate")
+    if summary["unknown"]:
+        text = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
+        exceptions = "Without an issuer, install the certificate first. For a key that is not in keyops_keys, rotate."
+        yield _Step(f"{text}. {exceptions}", "provision")
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:

@@ -38,3 +38,8 @@
     __keyops_data_next: >-
       {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else
          'Run this again when they have approved.' if keyops_request is changed else 'This run needs their approvals.' }}
+
+- name: Replace the requests that the role recovery has kept in this run
+  ansible.builtin.set_fact:
+    __keyops_requests_by_owner: ["{{ keyops_request }}"]
+  when: __keyops_requests_by_owner is defined

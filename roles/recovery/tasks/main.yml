@@ -8,6 +8,11 @@
     only_if_strict: true
   run_once: true
 
+- name: Forget the results of an earlier use of this role
+  ansible.builtin.set_fact:
+    __keyops_requests_by_owner: []
+    __keyops_recoveries_by_owner: []
+
 # The first run requests the keys, and a later run restores them. A killed run leaves the recovery request open, and the next run continues
 # with it.
 - name: Find the host's lost keys

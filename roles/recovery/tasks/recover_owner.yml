@@ -6,7 +6,6 @@
 - name: Forget the results of an earlier use of this role
   ansible.builtin.set_fact:
     __keyops_owner_failures: []
-    __keyops_recoveries_by_owner: []
   when: __keyops_open_request_id == __keyops_known.open_request_ids | first
 
 - name: Restore the keys of one owner

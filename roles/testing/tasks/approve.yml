@@ -22,7 +22,7 @@
     signing_key: "{{ keyops_testing_dir }}/{{ item.1 }}-signing.key"
     wrapping_key: "{{ keyops_testing_dir }}/{{ item.1 }}-wrapping.key"
     allow_file: true
-  loop: "{{ __keyops_requests_by_owner | default([keyops_request]) | product(['agent-1', 'agent-2']) | list }}"
+  loop: "{{ __keyops_requests_by_owner | default([keyops_request], true) | product(['agent-1', 'agent-2']) | list }}"
   loop_control:
     label: "{{ item.1 }}"
   delegate_to: localhost

@@ -7,6 +7,7 @@
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -99,6 +100,15 @@ def test_only_keys_that_are_still_in_use_become_overdue(simulation):
 
     simulation.world.clock.advance(days=80)
     assert read_states(simulation) == {"www": "banned", "shop": "overdue", "partner": "unknown"}
+
+
+def test_the_step_for_an_unknown_certificate_makes_it_known(simulation):
+    item = provision(simulation, "partner").items["partner"]
+    assert "Without an issuer, install the certificate first" in show(simulation)
+    csr = x509.load_pem_x509_csr(Path(item["request"]["path"]).read_bytes())
+    Path(item["certificate"]).write_bytes(simulation.world.authority.answer(csr))
+    simulation.run(Run("provision"))
+    assert read_states(simulation) == {"partner": "valid"}
 
 
 def test_a_key_whose_successor_was_not_recorded_is_not_valid(simulation):
