@@ -12,11 +12,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_com
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    evaluate,
     iterate_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
@@ -40,9 +40,12 @@ class ActionModule(LifecycleAction):
         for host, variables, _own in iterate_host_variables(task.hosts, self._variables):
             if not variables.get("keyops_keys"):
                 continue
-            items = evaluate(self._templar, variables, "keyops_keys")
-            if not isinstance(items, list):
-                remedy = offer(f"Run provision with --check --limit {host} to see why, and correct it", "correct")
-                raise OptionError(f"keyops_keys of {host} cannot be evaluated, so its owners are unknown. {remedy}")
-            owned += declared_owners.read(host, items, evaluate(self._templar, variables, "keyops_key_owner"))
+            scope = VariableScope(self._templar, variables)
+            try:
+                items = scope.read_items("keyops_keys", declared_owners.OPTIONS)
+                owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
+            except OptionError as error:
+                raise OptionError(
+                    f"the owners of the keys of {host} are unknown: {offer(str(error), 'correct')}"
+                ) from None
         return owned

@@ -11,7 +11,7 @@ the variable as it was written, and follows a plain ``{{ name }}`` itself.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -35,6 +35,21 @@ class VariableScope:
     def read(self, name: str) -> object:
         """Return a variable as ``expand`` does, or None if it is undefined."""
         return self.expand(self._variables.get(name), name)
+
+    def read_items(self, name: str, members: Collection[str]) -> list[dict[str, object]]:
+        """Return some members of each dictionary in a list, or raise OptionError. An undefined list is empty."""
+        items = self._follow_references(self._variables.get(name))
+        if not isinstance(items, list):
+            items = self.expand(items, name) or []
+        if not isinstance(items, list):
+            raise OptionError(f"{name}: it must be a list")
+        selected = []
+        for written in items:
+            item = self.expand(written, name)
+            if not isinstance(item, Mapping):
+                raise OptionError(f"{name}: each item must be a dictionary")
+            selected.append(self.evaluate({member: item[member] for member in members if member in item}, name))
+        return selected
 
     def expand(self, value: object, name: str) -> object:
         """Evaluate a value, but not the members of a dictionary. Raise OptionError for ``name`` on failure."""

@@ -22,6 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _CSR_SPEC = {**SIGNING_CSR_CONTENT, "usage": {"type": "str", "choices": USAGES, "required": True}}
 _CERTIFICATE_OPTIONS = ("request", "certificate", "certificates")
 _SERVICE_OPTIONS = ("reload", "restart", "verify")
+#: All options that ``read`` uses. Passphrases, PINs and issuers need not be available to it.
+OPTIONS = ("key", "key_owner", "state", *_CSR_SPEC, *_CERTIFICATE_OPTIONS, *_SERVICE_OPTIONS)
 
 
 @dataclass(frozen=True)

@@ -212,3 +212,13 @@ def test_deliver_stores_a_password_for_its_owner_and_withholds_the_key_of_a_form
     assert hashlib.sha256(BOB.encode()).hexdigest() in password
     del station.host.variables["keyops_exports"][1]
     assert not station.run("deliver").changed
+
+
+def test_the_help_desk_needs_no_passphrase(station):
+    item = station.add("sign", key_owner=ALICE, passphrase=services.PASSPHRASE)
+    station.run("provision")
+    item["passphrase"] = "{{ a_variable_that_only_the_station_has }}"
+
+    station.leave()
+
+    assert station.revoked == read_serials(item)
