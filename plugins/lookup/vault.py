@@ -101,5 +101,8 @@ class LookupModule(LookupBase):
             if shared_vault is None:
                 shared_vault = vault
             elif vault not in (None, shared_vault):
-                raise OptionError("the hosts have different values of keyops_vault; set one for localhost, or with -e")
+                raise OptionError(
+                    "the hosts have different values of keyops_vault. Add localhost to the inventory with the one to "
+                    "use, or set it with -e"
+                )
         return shared_vault

@@ -182,7 +182,7 @@ SAFE = {
     },
     "plugin_utils/_tasks/deposit_verification.py": {"_write_receipt": OWN_FORMAT},
     "plugin_utils/_tasks/escrow_deposit.py": {"_remove": OWN_NAME, "run": OWN_FORMAT},
-    "plugin_utils/_tasks/key_compromise.py": {"_write_report": OWN_FORMAT},
+    "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
     "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
     "plugin_utils/_tasks/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
