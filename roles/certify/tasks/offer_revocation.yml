@@ -33,5 +33,5 @@
     __keyops_revoked: "{{ __keyops_attempts_so_far | keyops.lifecycle.merged_revocations }}"
   vars:
     __keyops_attempts_so_far: >-
-      {{ (__keyops_revocation_attempts | default([]))[:__keyops_revocation_number | int]
+      {{ (__keyops_revocation_attempts if __keyops_revocation_number > 0 else [])
          + [{'certificates': __keyops_revocation.certificates, 'result': __keyops_revocation_result}] }}
