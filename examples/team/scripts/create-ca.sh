@@ -5,6 +5,7 @@ domain=example.com
 
 bao secrets enable -max-lease-ttl=3650d pki
 bao write pki/config/urls issuing_certificates="$BAO_ADDR/v1/pki/ca" crl_distribution_points="$BAO_ADDR/v1/pki/crl" >/dev/null
+bao write pki/config/crl auto_rebuild=true >/dev/null  # or the CRL expires three days after the last revocation
 bao write -field=certificate pki/root/generate/internal common_name="$domain CA" key_type=ec key_bits=384 ttl=3650d >ca.pem
 
 bao write pki/roles/tls allowed_domains="$domain" allow_subdomains=true key_type=any ttl=45d max_ttl=45d \

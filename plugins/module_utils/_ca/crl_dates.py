@@ -57,13 +57,18 @@ def describe(ca: CertificateAuthority, records: Records) -> CaDates:
         _issuer, *encoded_times = _parse_head(_read_head(records, CRL_DER))
         this_update, next_update = (times.format_time(_parse_time(element)) for element in encoded_times)
     except (KeyopsError, OSError, ValueError):
-        this_update = next_update = ""
+        return describe_without_crl(ca)
+    return {**describe_without_crl(ca), "this_update": this_update, "next_update": next_update}
+
+
+def describe_without_crl(ca: CertificateAuthority) -> CaDates:
+    """Return when a CA expires."""
     return CaDates(
         id=(ca.build_key_identifier().key_identifier or b"").hex(),
         not_after=times.format_time(ca.not_after),
         notice=times.format_time(ca.find_notice_time()),
-        this_update=this_update,
-        next_update=next_update,
+        this_update="",
+        next_update="",
     )
 
 

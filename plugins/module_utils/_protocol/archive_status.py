@@ -147,6 +147,7 @@ class CaRow(TypedDict):
     state: str
     crl_expires: str | None
     crl_state: str
+    mount: str | None
 
 
 class CertificateSummary(TypedDict):

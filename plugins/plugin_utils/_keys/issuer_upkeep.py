@@ -14,7 +14,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates, observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CrlContext,
@@ -79,12 +79,16 @@ def renew_crls(
 def record_dates(
     issuers_by_key: Mapping[str, IssuerOption | None], vault: Vault | None, playbook_dir: str
 ) -> list[str]:
-    """Record for the status when the CAs on the controller and their CRLs expire, and return warnings."""
+    """Record for the status the dates of the CAs on the controller and the mounts of PKI engines; return warnings."""
     configured = {key: issuer for key, issuer in issuers_by_key.items() if issuer}
     warnings = []
+    mounts = set()
     for issuer, _keys in _group_keys(configured):
         warnings += observed_cas.record(vault, issuer.read_dates(playbook_dir))
-    return warnings
+        mount = issuer.get_mount()
+        if mount:
+            mounts.add(mount)
+    return warnings + engine_dates.record_mounts(vault, mounts)
 
 
 def _group_keys(issuers_by_key: Mapping[str, IssuerOption]) -> list[tuple[Issuer, list[str]]]:

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     due_dates,
+    engine_dates,
     observed_cas,
     observed_keys,
 )
@@ -149,18 +150,29 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
     for certificate in certificates:
         by_ca.setdefault((certificate.issuer, certificate.ca_id), []).append(certificate)
     dates_by_id = observed_cas.read_all(vault, {ca_id for _name, ca_id in by_ca if ca_id})
+    mounts_by_id = {}
+    if len(dates_by_id) < len(by_ca):
+        for mount, current in engine_dates.read_all(vault).items():
+            dates_by_id[current["id"]] = current
+            mounts_by_id[current["id"]] = mount
 
     rows = []
     for (name, ca_id), issued in sorted(by_ca.items()):
         row = CaRow(
-            name=name, certificate_count=len(issued), expires=None, state=UNKNOWN, crl_expires=None, crl_state=UNKNOWN
+            name=name,
+            certificate_count=len(issued),
+            expires=None,
+            state=UNKNOWN,
+            crl_expires=None,
+            crl_state=UNKNOWN,
+            mount=mounts_by_id.get(ca_id),
         )
         dates = dates_by_id.get(ca_id)
         if dates:
             row["expires"] = dates["not_after"]
             row["state"] = _evaluate_ca(dates, issued, now)
             row["crl_expires"] = dates["next_update"] or None
-            row["crl_state"] = _evaluate_crl(dates, now)
+            row["crl_state"] = _evaluate_crl(dates, now, is_engine=ca_id in mounts_by_id)
         rows.append(row)
     return sorted(rows, key=lambda row: row["state"] == UNKNOWN)
 
@@ -173,12 +185,14 @@ def _evaluate_ca(dates: CaDates, issued: Iterable[Certificate], now: datetime.da
     return "due" if (times.parse(dates["notice"]) - now).days < lifetime.days else "valid"
 
 
-def _evaluate_crl(dates: CaDates, now: datetime.datetime) -> str:
+def _evaluate_crl(dates: CaDates, now: datetime.datetime, is_engine: bool) -> str:
     if not dates["next_update"]:
         return "none"
     end = times.parse(dates["next_update"])
     if end <= now:
         return "expired"
+    if is_engine:  # it has its own schedule
+        return "valid"
     overdue_time = due_dates.compute_overdue_time(times.parse(dates["this_update"]), end, due_dates.DEFAULT_AHEAD)
     return "overdue" if overdue_time <= now else "valid"
 

@@ -120,11 +120,14 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
         if ca["state"] in ("due", "expired"):
             text = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
             yield _Step(f"{text}, and then rotate.", "rotate")
+        if ca["mount"] and ca["crl_state"] == "expired":
+            commands = f"bao write {ca['mount']}/config/crl auto_rebuild=true; bao read {ca['mount']}/crl/rotate"
+            yield _Step(f"Have an administrator renew the engine's CRL ({commands}), and check again.", "status")
 
     aims = []
     if summary["overdue"] or summary["unusable"]:
         aims.append("replace the certificates that are overdue or unusable")
-    if any(ca["crl_state"] in certificate_states.OVERDUE for ca in summary["cas"]):
+    if any(ca["crl_state"] in certificate_states.OVERDUE for ca in summary["cas"] if not ca["mount"]):
         aims.append("renew the CRL")
     if summary["unverified"]:
         aims.append("notify and verify the services")

@@ -197,6 +197,10 @@ class Issuer(ABC):
         """Return when the CA and its CRL expire, if the controller has their files."""
         return None
 
+    def get_mount(self) -> str | None:
+        """Return the path of the CA on a vault server, at which the status can ask for those dates."""
+        return None
+
     def predict_warnings(self, playbook_dir: str) -> list[str]:
         """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""
         return []

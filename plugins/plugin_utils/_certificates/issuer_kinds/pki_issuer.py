@@ -37,8 +37,10 @@ class PkiIssuer(Issuer):
     options: ClassVar[ArgumentSpec] = {name: spec for name, spec in _options.PKI_ENGINE.items() if name != "requests"}
 
     def identify(self) -> str:
-        mount = str(self.settings.get("mount") or "pki").strip("/")
-        return f"pki {mount}/{self.settings['role']}"
+        return f"pki {self.get_mount()}/{self.settings['role']}"
+
+    def get_mount(self) -> str:
+        return str(self.settings.get("mount") or "pki").strip("/")
 
     def check(self, context: CheckContext) -> None:
         # The engine shortens ``days`` to its role's limit, so the policy may accept the certificate anyway.
