@@ -191,6 +191,7 @@ def _renew_in_ci(team: Team, job: Shell) -> None:
     assert "was installed successfully" in output
     assert "2 recoverable" in output
     assert "CRL expires" in output
+    assert "ansible-playbook keyops.lifecycle.agents" in output  # without the path of this checkout
     certified_key = story.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
     assert old_key != certified_key == team.read_public_key("web1/tls.key")
     team.verify("web1/tls.pem", "-purpose", "sslserver", "-verify_hostname", "web1.example.com")

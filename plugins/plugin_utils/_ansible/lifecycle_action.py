@@ -23,6 +23,7 @@ from __future__ import annotations
 import contextlib
 import getpass
 import json
+import os
 import socket
 from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
@@ -242,7 +243,7 @@ class LifecycleAction(ModuleRunner):
         vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()
-        inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
+        inventory = _list_inventory_arguments(self._variables)
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
             """Run the task's module on the host and return its reply; ``step`` selects a part of its work.
@@ -443,6 +444,18 @@ class LifecycleAction(ModuleRunner):
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return _remedies.attach(result)
+
+
+def _list_inventory_arguments(variables: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the values of ``-i`` for printed commands; none if the working directory's ansible.cfg has them.
+
+    A command from a CI job's log then works in every clone of the repository.
+    """
+    sources = tuple(map(str, variables.get("ansible_inventory_sources") or ()))
+    is_configured = "ANSIBLE_INVENTORY" not in os.environ and sources == tuple(C.DEFAULT_HOST_LIST)
+    if is_configured and os.path.isfile("ansible.cfg") and "ANSIBLE_CONFIG" not in os.environ:
+        return ()
+    return sources
 
 
 def _load_log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:

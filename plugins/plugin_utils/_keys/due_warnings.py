@@ -6,13 +6,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
+from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import key_plans, known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
     Criteria,
     HostFacts,
@@ -20,9 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts i
     KeyOptions,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta) -> str | None:
+def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta, is_revoked: bool = False) -> str | None:
     """Return why a key's certificate is due, or an empty string if it is not.
 
     Args:
@@ -34,10 +37,19 @@ def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta) -> s
     except (CertificateRefused, FormatError):
         return None
 
-    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed))
+    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed), is_revoked=is_revoked)
     host = HostFacts(key_id=installed.facts.key_id, certificate=certificate)
     plan = key_plans.plan_key(KeyOptions(key), host, VaultFacts(), Criteria(times.now(), ahead))
     return plan.describe_reasons()
+
+
+def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> set[str]:
+    """Return the keys whose certificate the vault notes as revoked. ``certificates`` has the PEM text by key."""
+    leaves = {}
+    for key, text in certificates.items():
+        with contextlib.suppress(CertificateRefused, FormatError):  # key_certificate reports an unreadable one
+            leaves[key] = issued.read(text).facts.der.hex()
+    return known_revocations.find(leaves, {}, vault)
 
 
 def _find_chain_expiry(installed: issued.IssuedCertificate) -> datetime.datetime | None:

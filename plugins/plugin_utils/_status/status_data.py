@@ -98,7 +98,7 @@ def read_status(
         "requests": activity.requests,
         "decisions": activity.decisions,
         "retirements": [_describe_retirement(retirement, roster) for retirement in retirements],
-        "letters": _describe_letters(vault, waiting),
+        "letters": _describe_letters(vault, waiting, {request["id"] for request in activity.requests}),
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
         "problems": [*roster.problems, *_describe_invalid_objects(survey, activity)],
@@ -150,15 +150,17 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> Reti
     }
 
 
-def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[LetterRow]:
+def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement], open_requests: set[str]) -> list[LetterRow]:
     """Return the status report's entry for each unanswered task message (letter) to a recovery agent.
 
     A message is marked as optional if it is about one of ``waiting``: the destructions of obsolete key shares that only
-    a waiting period still delays.
+    a waiting period still delays. One about a recovery request that is no longer open is omitted.
     """
     decision_ids = {retirement.decision_id for retirement in waiting}
     rows: list[LetterRow] = []
     for sent in mailbox.read_outstanding(vault):
+        if sent.letter.step.name == "approve" and sent.letter.step.subject_id not in open_requests:
+            continue
         is_optional = sent.letter.step.subject_id in decision_ids
         rows.append({**sent.describe(), "optional": is_optional})
     return rows

@@ -121,7 +121,7 @@ def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
             will_change or not _are_services_current(services)
         )
         result["changed_keys"] = _list_changed_keys(result, task.check_mode)
-        result = add_warnings(result, _warn_of_due_certificates(host, outcome, ahead))
+        result = add_warnings(result, _warn_of_due_certificates(task, host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
         result = add_warnings(result, _record_observations(task, host, outcome, services))
         result = add_warnings(result, compare_addresses(task, [*task.params["generate"], *task.params["certify"]]))
@@ -419,15 +419,15 @@ def _list_changed_keys(result: TaskResult, check_mode: bool) -> list[str]:
     return keys
 
 
-def _warn_of_due_certificates(host: HostPass, outcome: PassResult, ahead: datetime.timedelta) -> list[str]:
+def _warn_of_due_certificates(task: _Task, host: HostPass, outcome: PassResult, ahead: datetime.timedelta) -> list[str]:
     """Return a warning for each certificate that is due, and that this run does not replace."""
     rows: list[certificate_protocol.Row] = outcome.steps["certified"].get("results", [])
     replaced = {row["key"] for row in rows if row["problem"]}
+    kept = {key: text for key, text in host.certificates.items() if text and key not in replaced}
+    revoked = set() if outcome.fatal else due_warnings.find_revoked(task.vault, kept)
     warnings = []
-    for key, certificates in host.certificates.items():
-        if key in replaced or not certificates:
-            continue
-        reasons = due_warnings.describe_if_due(key, certificates, ahead)
+    for key, certificates in kept.items():
+        reasons = due_warnings.describe_if_due(key, certificates, ahead, key in revoked)
         if reasons:
             warnings.append(f"{key} is due for renewal: {reasons}. Run the playbook rotate, and schedule it")
     return warnings

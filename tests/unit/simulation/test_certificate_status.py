@@ -150,3 +150,15 @@ def test_the_certificate_of_an_owner_who_has_left_needs_no_renewal(simulation):
     simulation.world.clock.advance(days=100)
     assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
     assert read_states(simulation) == {"alice": "withdrawn"}
+
+
+def test_letters_about_an_expired_recovery_request_are_not_listed(simulation):
+    host = provision(simulation, "mail")
+    Path(host.items["mail"]["key"]).unlink()
+    simulation.run(Run("request", {"keyops_host": host.name, "keyops_reason": "lost"}))
+    simulation.run(Run("agents"))
+    assert "asked to approve a recovery" in show(simulation)
+
+    simulation.world.clock.advance(days=2)
+
+    assert "asked to approve a recovery" not in show(simulation)

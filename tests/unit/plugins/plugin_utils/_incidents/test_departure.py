@@ -222,3 +222,12 @@ def test_the_help_desk_needs_no_passphrase(station):
     station.leave()
 
     assert station.revoked == read_serials(item)
+
+
+def test_provision_warns_of_the_revoked_certificate_of_a_person_who_has_returned(station):
+    station.add("sign", key_owner=ALICE)
+    station.run("provision")
+    station.leave()
+    station.leave(keyops_returned=True)
+
+    assert "sign.key is due for renewal: its certificate is revoked" in station.run("provision").screen
