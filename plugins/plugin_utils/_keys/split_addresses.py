@@ -154,6 +154,7 @@ def _explain(context: Context, address: str, source: _Key, target: _Key) -> str:
     return escape_controls(
         f"{hosts} have different decryption keys for {address}, so {target.host} cannot read what is encrypted to "
         f"{source.location} on {source.host}. If only one should have this address, correct the other's request. "
+        f"If you have just changed that, run provision with --limit {target.host} to record it. "
         f"To share one key ({_SHARING_PAGE}), move {target.location} and its certificate aside on {target.host}, "
         f"and {_offer_transfer(context, source, target)}"
     )
