@@ -133,8 +133,8 @@ def require_code(caller: str, digest: str) -> None:
         if code == spoken_code.format_code(digest):
             return
         raise RequestMismatch(
-            f"this letter does not match the code from {caller}. That is somebody else's code, or the letter is old "
-            "or was tampered with. Nothing was signed; ask again, or tell the officer"
+            f"this letter does not match the code from {caller}. The code is mistyped or somebody else's, or the "
+            "letter is old or was tampered with. Nothing was signed; ask again, or tell the officer"
         )
     raise RequestMismatch("no valid code was typed; nothing was signed")
 

@@ -159,6 +159,9 @@ def _require_former_hosts(run: Run) -> None:
 
 
 def _read_names(keyops_host: object) -> list[str]:
+    if isinstance(keyops_host, str) and keyops_host.endswith(",") and keyops_host.strip(", "):
+        remedy = offer("Separate the names with commas and no spaces", "correct")
+        raise InventoryMistake(f"keyops_host ends with a comma, so Ansible may have cut it at a space. {remedy}")
     names = named_hosts.parse(keyops_host)
     if not names:
         raise InventoryMistake(f"keyops_host is empty. {offer(_NAME_HOST, 'correct')}")

@@ -68,7 +68,10 @@ class KeyHistory:
         names = sorted(self.other_owners)
         remedy = offer(f"Request them with keyops_key_owner={names[0]} and keyops_request_email={key_owner}", "correct")
         listed = ", ".join(repr(name) for name in names[:_MAX_NAMED_OWNERS])
-        return f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy}"
+        return (
+            f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy} "
+            "(in recover_data, the owner is keyops_data_owner)"
+        )
 
     def explain_unknown_owner(self, key_owner: str) -> str:
         """Return the error message for an owner without archived keys, which suggests a similar name."""

@@ -99,7 +99,10 @@ class Departure:
             raise OptionError(f"departed_owner: {self.owner!r} is a host. {remedy}")
         if self.owner not in selected.names:
             problem = f"neither the inventory nor the vault has a key or a personal certificate of {self.owner!r}"
-            raise OptionError(f"departed_owner: {offer(problem, 'correct')}{suggest(self.owner, selected.names)}")
+            addresses = sorted(name for name in selected.names if name.startswith(f"{self.owner}@"))
+            hint = suggest(addresses[0] if addresses else self.owner, selected.names)
+            remedy = offer("Give the person's key_owner or full email address", "correct")
+            raise OptionError(f"departed_owner: {problem}{hint}. {remedy}")
 
     def _require_no_dependents(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> None:
         """Raise OptionError if the departure would end the key of a declared service or CA."""

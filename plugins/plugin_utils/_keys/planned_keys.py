@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     key_plans,
     key_records,
@@ -52,6 +53,7 @@ class InspectedKey:
         sharers: The hosts of the play that have or had the same key, according to their own results.
         ca_records: The records of the key's issuer, if the controller has them.
         is_revoked: Whether the key's certificate is known to be revoked; ``plan_all`` finds that out.
+        noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
     """
 
     item: KeyItem = field(repr=False)
@@ -62,6 +64,7 @@ class InspectedKey:
     sharers: Sharers | None = None
     ca_records: Records | None = None
     is_revoked: bool = False
+    noted_issuer_id: str | None = None
 
 
 @dataclass(frozen=True)
@@ -131,7 +134,9 @@ def plan_all(
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys))
-    planned = [_plan(key, records, None, criteria) for key in _mark_revoked(keys, vault)]
+    keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
+    keys = _add_noted_issuers(keys, vault)
+    planned = [_plan(key, records, None, criteria) for key in keys]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
@@ -155,6 +160,19 @@ def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[Ins
     ca_records = {key.row["key"]: key.ca_records for key in keys if key.ca_records}
     revoked = known_revocations.find(leaves, ca_records, vault)
     return [replace(key, is_revoked=key.row["key"] in revoked) for key in keys]
+
+
+def _add_noted_issuers(keys: Sequence[InspectedKey], vault: Vault | None) -> Sequence[InspectedKey]:
+    """Return the keys with ``noted_issuer_id`` set."""
+    leaves = {}
+    for key in keys:
+        if key.row["leaf"] and key.options.issuer_id and not key.row["issuer_id"]:
+            leaves[key.row["key"]] = bytes.fromhex(key.row["leaf"])
+    if vault is None or not leaves:
+        return keys
+    issuer_ids = issuer_notes.read(vault, leaves.values())
+    by_key = {key: issuer_ids.get(leaf) for key, leaf in leaves.items()}
+    return [replace(key, noted_issuer_id=by_key.get(key.row["key"])) for key in keys]
 
 
 def _list_sealed_keys(keys: Sequence[InspectedKey]) -> dict[str, str | None]:
@@ -202,7 +220,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             not_before=times.parse(row["not_before"]),
             not_after=times.parse(row["not_after"]),
             chain_not_after=parse_optional_time(row["chain_not_after"]),
-            issuer_id=row["issuer_id"],
+            issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
             is_revoked=key.is_revoked,
         )

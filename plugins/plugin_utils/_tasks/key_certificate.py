@@ -25,6 +25,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     refused_certificates,
     uninstalled_certificates,
@@ -53,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
+    issuer_notes,
     issuers,
     issuing,
     observed_keys,
@@ -336,6 +338,7 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
     if task.vault is None:
         return
     known_certificates = []
+    issuer_ids = {}
     for plan in plans:
         certificate = plan.new_certificate or plan.refused_certificate
         if certificate is None:
@@ -343,7 +346,10 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
         known = key_notes.parse_certificate(task.host, certificate.facts.der)
         if known is not None:
             known_certificates.append(known)
+        if plan.new_certificate and plan.item["issuer_id"] and plan.csr and plan.csr.usage in NONSIGNING:
+            issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
     key_notes.add_certificates(task.vault, known_certificates)
+    issuer_notes.add(task.vault, issuer_ids)
 
 
 def _share_certificates(task: ControllerTask[protocol.Options], plans: list[CertificatePlan]) -> list[CertificatePlan]:

@@ -69,6 +69,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         if password_to and password_to.get("vault") and (task.vault is None or not owners[item["dest"]]):
             raise OptionError("password_to.vault: it needs vault: and key_owner:")
 
+    if not owners:
+        task.warn(f"{task.host}: exports (keyops_exports) is empty, so no key is delivered")
     withheld = export_owners.find_withheld(task.vault, owners)
     if withheld:
         params = task.params.copy()

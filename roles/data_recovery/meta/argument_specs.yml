@@ -17,6 +17,10 @@ argument_specs:
         description: The owner of the data, as recorded when the keys were archived.
         type: str
         required: true
+      keyops_request_email:
+        description: Request only those keys of C(keyops_data_owner) that have a certificate for this email address.
+        type: str
+        version_added: 1.1.0
       __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
         aliases: [keyops_vault]
         description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.

@@ -6,6 +6,7 @@
   keyops.lifecycle.recovery_request:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     key_owner: "{{ keyops_data_owner }}"
+    email: "{{ keyops_request_email | default(omit) }}"
     reason: "{{ keyops_reason }}"
     expires_in: "{{ keyops_expires_in }}"
     signing_key: "{{ keyops_requester_key }}"
@@ -37,7 +38,7 @@
     __keyops_data_absent: "{{ __keyops_data_source_stats.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-
       {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else
-         'Run this again when they have approved.' if keyops_request is changed else 'This run needs their approvals.' }}
+         'Run this again when they have approved.' if keyops_request is changed else 'This run decrypts if they have approved.' }}
 
 - name: Replace the requests that the role recovery has kept in this run
   ansible.builtin.set_fact:

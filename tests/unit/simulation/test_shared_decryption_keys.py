@@ -236,3 +236,16 @@ def store_claim(simulation, der):
     with open_vault(simulation) as vault:
         (path,) = vault.list("signing/chosen/")
         vault.create({path[:-1] + "2": note})
+
+
+def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
+    world = simulation.world
+    first = add_server(simulation)
+    second = add_server(simulation)
+    follow_warning(simulation, run(simulation, "provision"), second, "own")
+    previous = read_certificate(second)
+    world.authority = pki.Authority(world.directory / "new-ca", world.clock)
+
+    run(simulation, "rotate")
+
+    assert read_certificate(first) == read_certificate(second) != previous

@@ -156,6 +156,7 @@ def test_mistakes_change_nothing_and_a_service_is_first_given_another_owner(stat
     before = station.simulation.state.vault.objects
 
     assert ALICE in station.leave("alise@example.com", succeeds=False).message
+    assert ALICE in station.leave("alice", succeeds=False).message
     assert "is a host" in station.leave(station.host.name, succeeds=False).message
     assert "never left" in station.leave(keyops_returned=True, succeeds=False).message
     assert "smtp.key" in station.leave(succeeds=False).message
@@ -212,6 +213,8 @@ def test_deliver_stores_a_password_for_its_owner_and_withholds_the_key_of_a_form
     assert hashlib.sha256(BOB.encode()).hexdigest() in password
     del station.host.variables["keyops_exports"][1]
     assert not station.run("deliver").changed
+    station.host.variables["keyops_exports"] = []
+    assert "no key is delivered" in station.run("deliver").screen
 
 
 def test_the_help_desk_needs_no_passphrase(station):

@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Note in the vault which issuer each certificate of a decryption key was ordered from.
+
+A host knows that only of the certificates that were installed on it. One that was recovered or copied with its key
+would otherwise stay when the inventory's issuer changes. A false note can only cause one renewal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-certificate-issuer/1"
+
+
+def add(vault: Vault, issuer_ids: Mapping[bytes, str]) -> None:
+    """Store the identity of each DER certificate's issuer."""
+    objects = {_build_path(der): notes.dump(_FORMAT, issuer_id=issuer_id) for der, issuer_id in issuer_ids.items()}
+    if objects:
+        vault.create(objects)
+
+
+def read(vault: Vault, certificates: Iterable[bytes]) -> dict[bytes, str]:
+    """Return the identity of the issuer of each DER certificate that has a valid note."""
+    certificates_by_path = {_build_path(der): der for der in certificates}
+    issuer_ids = {}
+    for path, content in vault.read(certificates_by_path).items():
+        note = notes.load(content, _FORMAT, ("issuer_id",))
+        if note:
+            issuer_ids[certificates_by_path[path]] = note["issuer_id"]
+    return issuer_ids
+
+
+def _build_path(certificate: bytes) -> str:
+    return f"signing/issuer/{canonical.hash_bytes(certificate)}"
