@@ -8,7 +8,7 @@ import json
 from pathlib import Path
 
 import pytest
-from simulation.player import playbooks
+from simulation.player import playbooks, real_ansible
 from simulation.player.runs import Run
 from simulation.steps import agents
 
@@ -93,6 +93,18 @@ def test_a_request_selects_a_station_s_keys_by_email_address(simulation):
     outcome = simulation.run(Run("request", {**REQUEST, "keyops_request_email": "alice@example.com"}))
     assert outcome.succeeded and outcome.screen.count(": requested") == 1
     assert f"{read_key_id(simulation, 'alice')[:16]}: requested" in outcome.screen
+
+    case = {
+        "keyops_data_owner": host.name,
+        "keyops_request_email": "backup@example.com",
+        "keyops_requester_key": str(host.disk / "case.key"),  # the real play does not have the simulated clock
+        "keyops_requester_certificate": str(host.disk / "case.pem"),
+        "keyops_data_folder": str(host.disk / "case"),
+        "keyops_data_sources": [{"src": str(host.disk / "mail"), "dest": "mail"}],
+    }
+    outcome = real_ansible.play(simulation.world.build_site(), Run("recover_data", {**REQUEST, **case}))
+    assert outcome.succeeded and outcome.output.count(": requested") == 1, outcome.output
+    assert f"{read_key_id(simulation, 'backup')[:16]}: requested" in outcome.output
 
 
 def test_a_second_request_in_one_run_summarizes_only_its_own_keys(simulation, tmp_path):
