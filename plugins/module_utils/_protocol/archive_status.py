@@ -172,6 +172,7 @@ class Status(TypedDict):
     stale: str | None
     counts: KeyCounts
     certificates: CertificateSummary
+    unfinished_departures: list[str]
     not_recoverable: list[TallyRow]
     written_off: list[TallyRow]
     alarms: list[TallyRow]

@@ -6,7 +6,8 @@
 
 1. Nothing changes for a name that may be mistyped, or while a service or a CA depends on a key of the owner.
 2. The departure is recorded before any revocation, because a rotation would otherwise replace a revoked certificate.
-3. The revocations that the issuers have confirmed are recorded, and the other certificates are returned.
+3. The revocations that the issuers have confirmed are recorded, and the other certificates are returned. Until
+   none is left, the status shows the departure as unfinished.
 
 The keys are not banned and their archives are not touched, so the owner's data can still be recovered.
 """
@@ -63,6 +64,7 @@ class Departure:
             self.vault, selected.certificates, self.options["revoked"], self.options["revoked_by_hand"]
         )
 
+        departures.set_unfinished(self.vault, self.owner, bool(revoked.list_remaining_steps()))
         if not has_left:  # 2
             self._record_state(departures.LEFT, selected.key_ids)
         departures.add_keys(self.vault, self.owner, selected.key_ids)
@@ -79,6 +81,7 @@ class Departure:
         if state is None:
             raise OptionError(f"returned: {self.owner!r} has never left; {offer('correct the name', 'correct')}")
         if state == departures.LEFT:
+            departures.set_unfinished(self.vault, self.owner, False)
             self._record_state(departures.RETURNED, ())
         advice = "Revoked certificates stay revoked: rotate replaces the keys that are on hosts. Give others new names."
         heading = "Would be recorded as returned" if self.check_mode else "Returned"

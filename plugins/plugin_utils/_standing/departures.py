@@ -13,15 +13,16 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 LEFT = "left"
 RETURNED = "returned"
 #: The prefix of the notes that mark the keys of such owners; each is named by its key ID.
 KEYS_PREFIX = "freezes/departed/"
+_UNFINISHED = "unfinished"
 _STATE_FORMAT = "keyops-owner-state/1"
 _KEY_FORMAT = "keyops-departed-key/1"
 
@@ -73,6 +74,29 @@ def find_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
     marks = list(notes.read(vault, note_paths, _KEY_FORMAT, ("key_id", "key_owner")))
     departed = find_owners(vault, (mark["key_owner"] for mark in marks))
     return frozenset(mark["key_id"] for mark in marks if mark["key_owner"] in departed)
+
+
+def set_unfinished(vault: Vault, owner: str, is_unfinished: bool) -> None:
+    """Record whether certificates of an owner who has left remain to be revoked."""
+
+    def revise(table: journal.Table) -> journal.Entries:
+        entries = dict(table.entries)
+        if is_unfinished:
+            entries.setdefault(normalize(owner), {"added": times.format_time(times.now())})
+        else:
+            entries.pop(normalize(owner), None)
+        return entries
+
+    journal.update(vault, _build_journal_path, _UNFINISHED, revise)
+
+
+def list_unfinished(vault: Vault) -> list[str]:
+    """Return the owners whose certificates remain to be revoked."""
+    return sorted(journal.read(vault, _build_journal_path, [_UNFINISHED])[_UNFINISHED].entries)
+
+
+def _build_journal_path(name: str, number: int) -> str:
+    return f"freezes/owner/{name}{number:012d}"
 
 
 def _build_state_path(owner: str, number: int) -> str:

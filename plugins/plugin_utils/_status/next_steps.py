@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import datetime
+import json
 import shlex
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
@@ -51,6 +52,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
 
     steps = list(_recommend_for_keys(survey))
     steps += _recommend_for_alarms(status)
+    steps += _recommend_for_departures(status)
     steps += _recommend_for_certificates(status["certificates"])
     steps += _recommend_for_former_quorums(status, survey, waiting)
     steps += _recommend_for_requests(status)
@@ -112,6 +114,15 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
             "archive (docs/reference/retention.md)."
         )
         yield _Step(offer(text, "investigate"))
+
+
+def _recommend_for_departures(status: Status) -> Iterator[_Step]:
+    for owner in status["unfinished_departures"]:
+        if "{" in owner:  # Ansible would evaluate it, and any archiver can store a name
+            variable = "keyops_departed_owner=OWNER"
+        else:
+            variable = json.dumps({"keyops_departed_owner": owner})
+        yield _Step(f"Finish revoking the certificates of {owner}.", "compromise", (variable, "keyops_reason=REASON"))
 
 
 def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:

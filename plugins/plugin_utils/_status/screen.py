@@ -65,6 +65,9 @@ def list_sections(status: Status) -> list[Section]:
     drill = status["drill"]
     agents = sorted(status["agents"], key=lambda row: _AGENT_STATE_ORDER.index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
+    departed = status.get("unfinished_departures", ())
+    certificates = status.get("certificates")  # an audit.json of release 1.0.0 has none
+    certificate_sections = _describe_certificates(certificates) if certificates else {}
     sections: _RawSections = {
         "Vault": [status["vault"], status["stale"]],
         "Archived keys": [_format_key_counts(status["counts"])],
@@ -75,7 +78,8 @@ def list_sections(status: Status) -> list[Section]:
         "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
         "Former agents": _format_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
         "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
-        **_describe_certificates(status["certificates"]),
+        **certificate_sections,
+        "NOT REVOKED": _truncate([f"certificates of {owner}, who has left" for owner in departed]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
         "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]])
         or ["none open"],

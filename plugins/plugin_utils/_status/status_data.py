@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,
@@ -86,6 +86,7 @@ def read_status(
         "stale": _explain_stale_vault(vault),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": certificates or certificate_states.read_report(vault, hosts).summary,
+        "unfinished_departures": departures.list_unfinished(vault),
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
         "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),

@@ -13,6 +13,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.screen import list_sections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 
@@ -162,3 +163,11 @@ def test_letters_about_an_expired_recovery_request_are_not_listed(simulation):
     simulation.world.clock.advance(days=2)
 
     assert "asked to approve a recovery" not in show(simulation)
+
+
+def test_the_report_can_show_a_status_that_an_earlier_release_has_stored(simulation):
+    provision(simulation, "mail")
+    status = drill.read_status_file(simulation.world)
+    del status["certificates"], status["unfinished_departures"]
+
+    assert "1 recoverable" in str(list_sections(status))

@@ -234,3 +234,18 @@ def test_provision_warns_of_the_revoked_certificate_of_a_person_who_has_returned
     station.leave(keyops_returned=True)
 
     assert "sign.key is due for renewal: its certificate is revoked" in station.run("provision").screen
+
+
+def test_the_status_shows_a_departure_until_the_ca_has_revoked_everything(station):
+    station.world.is_ca_on_controller = False
+    item = station.add("sign", key_owner=ALICE)
+    station.run("provision")
+    station.world.authority.is_down = True
+    station.leave(succeeds=False)
+    assert f"certificates of {ALICE}, who has left" in station.run("status").screen
+
+    station.world.authority.is_down = False
+    station.leave()
+
+    assert station.revoked == read_serials(item)
+    assert "NOT REVOKED" not in station.run("status").screen
