@@ -135,10 +135,12 @@ class Departure:
         archived = (selected.key_ids | certified) & known.archived
         uncertified = _describe_keys(known, selected.key_ids - certified)
         uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
+        related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
         return [
             ("Would be recorded as having left" if self.check_mode else "Has left", [self.owner]),
             *revoked.list_sections(self.check_mode),
             ("Not revoked, because it is a server's, a CA's or a team's", [one.summary for one in selected.mentions]),
+            ("NOT covered; if this key_owner is the same person, repeat the command with that name", related),
             ("No unexpired certificate is known; have any that exists revoked by its CA", uncertified),
             ("Archives, which are left as they are", _describe_keys(known, archived)),
             ("Items that are no longer provisioned or renewed", [f"{item.host}:{item.location}" for item in own_items]),

@@ -88,6 +88,7 @@ class OwnerKeys:
         key_ids: The owner's keys.
         certificates: The unexpired certificates to revoke.
         mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.
+        anonymous: The other unexpired certificates that identify nobody by an address.
         still_certified: The IDs of the keys that have an unexpired certificate which is not to be revoked.
         names: All owners and personal addresses that the vault and the inventory know, normalized.
     """
@@ -95,6 +96,7 @@ class OwnerKeys:
     key_ids: set[str] = field(default_factory=set)
     certificates: list[Certificate] = field(default_factory=list)
     mentions: list[Certificate] = field(default_factory=list)
+    anonymous: list[Certificate] = field(default_factory=list)
     still_certified: set[str] = field(default_factory=set)
     names: set[str] = field(default_factory=set)
 
@@ -124,7 +126,27 @@ def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str) -> OwnerKey
         selected.still_certified.add(certificate.key_id)
         if owner in names.addresses:
             selected.mentions.append(certificate)
+        elif not people:
+            selected.anonymous.append(certificate)
     return selected
+
+
+def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certificate]]:
+    """Return the certificates that may be the person's under another name, each with the owner of its key.
+
+    They identify nobody, and their keys have the same owner as a key that was selected only for its address.
+    """
+    other_names = set()
+    for certificate in selected.certificates:
+        ownership = known.latest.get(certificate.key_id)
+        if ownership and ownership.owner != ownership.host:
+            other_names.add(ownership.owner)
+    related = []
+    for certificate in selected.anonymous:
+        ownership = known.latest.get(certificate.key_id)
+        if ownership and ownership.owner in other_names:
+            related.append((ownership.owner, certificate))
+    return related
 
 
 def _list_unowned_keys(known: KnownKeys, item: OwnedItem) -> Iterable[str]:

@@ -249,3 +249,14 @@ def test_the_status_shows_a_departure_until_the_ca_has_revoked_everything(statio
 
     assert station.revoked == read_serials(item)
     assert "NOT REVOKED" not in station.run("status").screen
+
+
+def test_the_report_names_the_keys_that_the_person_owns_under_another_name(station):
+    mail = station.add("sign", request=for_mail(ALICE), key_owner="aadams")
+    vpn = station.add("vpn", "authentication", key_owner="aadams")
+    station.run("provision")
+
+    assert "aadams: serial" in station.leave().screen
+    assert station.revoked == read_serials(mail)
+    station.leave("aadams")
+    assert station.revoked == read_serials(mail, vpn)
