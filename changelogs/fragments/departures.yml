@@ -9,3 +9,5 @@ minor_changes:
 bugfixes:
   - rotate role - a certificate that was recovered or copied with its decryption key is replaced when the issuer changes.
   - status playbook - no longer lists the letters about a recovery request that is completed or has expired.
+  - Revocations at a PKI engine with ``auto_rebuild`` now reach its CRL at once. Run the playbook ``vault`` again, which gives the duty ``issuer`` the right
+    to have it rebuilt; until then, a warning says so.

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
@@ -49,6 +50,7 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
     if not re.fullmatch(f"{_PATH_SEGMENT}(?:/{_PATH_SEGMENT})*", mount):
         raise OptionError("mount: it must consist of letters, digits, '_', '.', '-' and '/'")
     get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
+    revoked: list[x509.Certificate] = []
 
     def revoke_one(certificate: x509.Certificate) -> Outcome:
         """Revoke one certificate, except in check mode, and return the outcome ``revoked``.
@@ -59,12 +61,41 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
         if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
         if stored.get("revocation_time"):
+            revoked.append(certificate)  # an earlier run may not have published it
             return Outcome("revoked")
         if check_mode:
             return Outcome("revoked", changed=True)
-        return _revoke(server, mount, certificate)
+        outcome = _revoke(server, mount, certificate)
+        if outcome.changed:
+            revoked.append(certificate)
+        return outcome
 
-    return revocation_outcomes.revoke_each(certificates, revoke_one)
+    result = revocation_outcomes.revoke_each(certificates, revoke_one)
+    if check_mode or not revoked:
+        return result
+    try:
+        _publish(server, mount, revoked)
+    except VaultError as error:
+        warning = (
+            f"the revocations may not be on the CRL of {mount} until the engine rebuilds it: {error}. Have an "
+            f"administrator run bao read {mount}/crl/rotate; the playbook vault allows that to the duty issuer"
+        )
+        return add_warnings(result, [warning])
+    return result
+
+
+def _publish(server: Server, mount: str, revoked: Sequence[x509.Certificate]) -> None:
+    """Have the CRL rebuilt unless it lists these certificates. With ``auto_rebuild``, the engine waits for days."""
+    stored = _read_engine_data(server, "get", f"{mount}/cert/crl")
+    try:
+        listed = {entry.serial_number for entry in x509.load_pem_x509_crl(str(stored.get("certificate")).encode())}
+    except ValueError:  # the default issuer has no CRL
+        listed = set()
+    if listed.issuperset(certificate.serial_number for certificate in revoked):
+        return
+    response = server.submit("get", f"{mount}/crl/rotate", None)
+    if response.status != 200:
+        raise VaultError(f"{mount}/crl/rotate has failed ({response.status} {response.errors})")
 
 
 def _is_issued_by_engine(

@@ -18,7 +18,7 @@ argument_specs:
         type: str
         required: true
       keyops_request_email:
-        description: Request only those keys of C(keyops_data_owner) that have a certificate for this email address.
+        description: Request every key of the owner that has a certificate for this email address.
         type: str
         version_added: 1.1.0
       __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name

@@ -65,8 +65,9 @@ argument_specs:
         type: bool
         default: false
       keyops_request_email:
-        description: Request every key of C(keyops_key_owner) that has a certificate for this email address.
+        description: Request every key of the owner that has a certificate for this email address.
         type: str
+        version_added: 1.1.0
       keyops_requester_key:
         description: Path of the requester's signing key on the host. It signs the recovery request and the summary.
         type: str

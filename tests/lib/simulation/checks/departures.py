@@ -23,7 +23,9 @@ def check_departure(step: Transition) -> Iterator[str]:
             if key_owner == owner and key.certificates[serial].not_valid_after_utc > step.world.clock.now():
                 require(serial in step.after.revoked, "4: departure", f"a certificate of {key.name} is still valid")
                 yield "4: a former employee's certificate is revoked"
-            elif key_owner not in (None, owner):
+            elif (
+                key_owner not in (None, owner) and owner.encode() not in key.certificates[serial].tbs_certificate_bytes
+            ):
                 require(
                     not _was_revoked_by_run(step, serial), "4: departure", f"it has revoked {key.name} of {key_owner}"
                 )
