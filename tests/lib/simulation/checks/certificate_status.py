@@ -47,6 +47,8 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         row = rows.get(item["key"])
         detail = f"for {item['key']}, it has {row}"
         chain = _read_chain(step, item)
+        if row is None and step.is_skipped(item):
+            continue
         if row and row["state"] == "withdrawn":
             continue
         if not chain:
