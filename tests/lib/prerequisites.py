@@ -34,12 +34,14 @@ _PATH = os.environ.get("PATH", os.defpath)
 
 #: Debian packages, with the programs and the files (absolute paths) that the tests use.
 PACKAGES = {
+    "age": ("age", "age-keygen"),
     "chromium": ("chromium",),
     "cron": ("cron",),
+    "cryptsetup-bin": ("cryptsetup",),
     "curl": ("curl",),
     "dbus": ("dbus-daemon", "dbus-send"),
     "debootstrap": ("debootstrap",),
-    "e2fsprogs": ("mkfs.ext4",),
+    "e2fsprogs": ("mkfs.ext4", "debugfs"),
     "fdisk": ("fdisk",),
     "fuse3": ("fusermount3", "/dev/fuse"),
     "gcc": ("gcc",),
