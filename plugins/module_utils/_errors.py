@@ -189,6 +189,10 @@ class SigningOnlyTypeRefused(ArchiveRefusal):
     """The type of the key can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ...)."""
 
 
+class ConvertedKeyRefused(ArchiveRefusal):
+    """The X25519 key was converted from an Ed25519 key, and contains its signing secret."""
+
+
 class OpenSshKeyRefused(ArchiveRefusal):
     """The key is in OpenSSH format, so it is an authentication key."""
 

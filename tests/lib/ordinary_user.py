@@ -13,7 +13,7 @@ import os
 import re
 from typing import Any
 
-_UNREADABLE = re.compile(r"(/etc/ssh/\S+|/\S+/\.ssh/authorized_keys2?): [Nn]ot looked at, Permission denied$")
+_UNREADABLE = re.compile(r"(/etc/ssh/\S+|/\S+/\.ssh(/\S+)?): [Nn]ot looked at, Permission denied$")
 
 
 def _is_about_unreadable_ssh_file(report: str) -> bool:

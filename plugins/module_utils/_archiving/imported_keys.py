@@ -183,6 +183,8 @@ def describe_key(key: ImportedKey) -> KeyDescription:
     is_certified_for_encryption = any(_allows_data_encryption(certificate) for certificate in certificates)
     type_can_decrypt = not _algorithms.can_only_sign(key.key.facts.algorithm)
     may_decrypt = type_can_decrypt and (is_certified_for_encryption or not certificates)
+    if key.evidence.converted_from:  # the certificates of its original do not limit it
+        may_decrypt = True
     if not latest:
         return KeyDescription(subject=None, not_after=None, may_decrypt=may_decrypt)
     return KeyDescription(subject=latest["subject"], not_after=latest["not_after"], may_decrypt=may_decrypt)

@@ -30,6 +30,7 @@ RSA = "1.2.840.113549.1.1.1"
 RSASSA_PSS = "1.2.840.113549.1.1.10"
 EC = "1.2.840.10045.2.1"
 DSA = "1.2.840.10040.4.1"
+_ED25519 = "1.3.101.112"
 
 
 def key_id(public_key: bytes) -> str:
@@ -48,8 +49,14 @@ def secret_id(public_key: bytes) -> str:
     """Return an ID that is equal for all public keys that stem from the same private secret.
 
     It is the key ID, but for RSA with the exponent set to 65537: the primes yield a private key for any exponent.
+    For an Ed25519 key, it is the ID of the X25519 key with the same scalar.
     """
     parts = _parse_public_key(public_key)
+    if parts.oid == _ED25519:
+        # Imported lazily: most keys are of other types.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
+
+        return curve25519.find_converted_id(public_key) or key_id(public_key)
     if parts.oid not in (RSA, RSASSA_PSS):
         return key_id(public_key)
     return key_id(encode_rsa_public_key(parts.numbers[0], 65537))

@@ -7,7 +7,7 @@ The steps run in this order, and the first that fails determines the error class
 list to usage.md.
 
  1. SigningOnlyTypeRefused: the key type can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ML-DSA, SLH-DSA), regardless of
-    the declared usage.
+    the declared usage. The class is ``ConvertedKeyRefused`` for an X25519 key that was converted from an Ed25519 key.
  2. OpenSshKeyRefused: the key file is in OpenSSH format.
  3. SshUseRefused: the public key is in ``authorized_keys`` or is an SSH host key, or the key has a ``.pub`` file or SSH
     certificate in its directory, or is stored in a ``.ssh`` directory or under ``/etc/ssh``.
@@ -30,7 +30,7 @@ list to usage.md.
 14. DeclaredUsageOnlyRefused: the declared usage is not confirmed by a usage in the key, a receipt, a certificate or a
     CSR. ``accept_declared_usage`` skips only this step. A key file that Windows marked for all uses (0x90) is accepted
     only with a certificate.
-15. SigningRegisterRefused: the key is in the vault's signing register.
+15. SigningRegisterRefused: the key, or the Ed25519 key from which it was converted, is in the vault's signing register.
 16. FrozenRefused: the key is frozen.
 17. PolicyRefused: the task's policy forbids archiving keys with this usage.
 
@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     ArchiveRefusal,
+    ConvertedKeyRefused,
     DeclaredUsageOnlyRefused,
     EvidenceNotReadable,
     ExtendedKeyUsageRefused,
@@ -116,16 +117,20 @@ def check_declared_usage(name: str, usage: str | None) -> None:
         _refuse_signing_usage(name, "the declared usage", usage)
 
 
-def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> None:
+def check_against_vault(key_id: str, registered: bool, frozen: str | None, original_id: str | None = None) -> None:
     """Refuse to archive a key that the vault lists as a signing key, or else has frozen (blocked from recovery).
 
     Args:
         registered: Whether the vault lists the key as a signing key.
         frozen: The reason why the key is frozen, or None.
+        original_id: The ID of the registered Ed25519 key from which the key was converted, or None.
 
     Raises:
         SigningRegisterRefused, FrozenRefused
     """
+    if original_id:
+        source = f"{_shorten_key_id(original_id)} in the vault's signing register"
+        raise SigningRegisterRefused(_explain_conversion(key_id, source))
     if registered:
         remedy = offer("generate a new key with the usage key_transport or key_agreement", "replace_key", key_id=key_id)
         raise SigningRegisterRefused(
@@ -140,7 +145,10 @@ def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
 
 
 def _check_key_type(evidence: Evidence) -> None:
-    """Refuse to archive a key whose algorithm can only sign."""
+    """Refuse to archive a key whose algorithm can only sign, or that was converted from such a key."""
+    if evidence.converted_from:
+        sources = _format_first_items(evidence.converted_from)
+        raise ConvertedKeyRefused(_explain_conversion(evidence.facts.key_id, sources))
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_sign(algorithm):
         raise SigningOnlyTypeRefused(
@@ -148,6 +156,16 @@ def _check_key_type(evidence: Evidence) -> None:
             "archived. For encryption, generate a key with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
             "(key_agreement)."
         )
+
+
+def _explain_conversion(key_id: str, source: str) -> str:
+    """Return the refusal of an X25519 key; ``source`` states where its Ed25519 original was found."""
+    remedy = offer("Generate a new key for encryption", "replace_key", key_id=key_id)
+    return (
+        f"key {_shorten_key_id(key_id)}: it was converted from an Ed25519 key ({source}), as by ssh-to-age, and "
+        f"contains its signing secret, which is never archived. {remedy}, and keep this one in an undeclared file "
+        "until its data is encrypted to the new key."
+    )
 
 
 def _check_not_ssh_key(evidence: Evidence) -> None:

@@ -142,6 +142,12 @@ def gather(
                 ssh_uses += (untrusted_files.format_path(directory),)
         not_readable = _select_unreadable(key_directories, obstacles)
         results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable))
+
+    if any(subject.facts.algorithm == "x25519" for subject in subjects):
+        # Imported lazily: most keys are of other types.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import converted_keys
+
+        results = converted_keys.add_originals(results, ssh_keys, ssh_paths, problems)
     return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)))
 
 

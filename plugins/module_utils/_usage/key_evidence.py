@@ -87,6 +87,7 @@ class Evidence:
         ssh_uses: The paths that show SSH use (``authorized_keys``, host keys, ``.pub`` files, SSH directories).
         not_readable: The unreadable items in the key's directory that may be certificates or CSRs.
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
+        converted_from: For an X25519 key, where the Ed25519 key with the same secret was found.
     """
 
     facts: KeyFacts
@@ -97,6 +98,7 @@ class Evidence:
     ssh_uses: tuple[str, ...] = ()
     not_readable: tuple[UnreadableEvidence, ...] = ()
     accept_declared_usage: bool = False
+    converted_from: tuple[str, ...] = ()
 
     @property
     def own_certificates(self) -> tuple[CertificateFacts, ...]:

@@ -17,12 +17,12 @@ import re
 from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, der, identity
 
 _PEM_BLOCK = re.compile(rb"-----BEGIN (CERTIFICATE(?: REQUEST)?)-----\n([A-Za-z0-9+/=\n]+)-----END \1-----\n")
 
-#: The bytes of a subjectPublicKey BIT STRING that every encoding of the key contains, and so does every public key with
-#: the same secret (``identity.secret_id``): they are part of an RSA modulus, of an EC point's x, or of a raw key.
+#: The bytes of a subjectPublicKey BIT STRING that every encoding of the key contains, and so does an RSA key with
+#: another exponent: they are part of an RSA modulus, of an EC point's x, or of a raw key.
 _FRAGMENT = slice(11, 15)
 
 #: With more keys, searching a certificate for each of them takes longer than parsing it.
@@ -40,7 +40,8 @@ class OldCertificates:
         if self._is_worthwhile:
             for public_key in public_keys:
                 self._suffixes.add(identity.key_id(public_key)[:16])
-                self._fragments.add(der.read_sequence(public_key)[1].body[_FRAGMENT])
+                for related in (public_key, *curve25519.list_originals(public_key)):
+                    self._fragments.add(der.read_sequence(related)[1].body[_FRAGMENT])
 
     def read_unrelated(self, suffix: str, content: bytes) -> list[bytes]:
         """Return the DER of a file's certificates and CSRs if all are for other keys; otherwise an empty list.

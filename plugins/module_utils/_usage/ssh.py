@@ -187,7 +187,11 @@ def _list_server_files(directory: str, problems: list[str]) -> list[str]:
 
 def _list_account_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
     """Return the possible ``authorized_keys`` paths of every account. Add read errors to ``problems``."""
-    patterns = _read_patterns(ssh_paths.directory, problems)
+    return expand_for_accounts(_read_patterns(ssh_paths.directory, problems), ssh_paths, problems)
+
+
+def expand_for_accounts(patterns: list[str], ssh_paths: SshPaths, problems: list[str]) -> list[str]:
+    """Return the distinct paths that sshd's patterns give for all accounts. Add read errors to ``problems``."""
     accounts = []
     for _path, data in untrusted_files.read_existing_files([ssh_paths.accounts], 1 << 24, problems):
         for line in data.splitlines():
@@ -202,7 +206,7 @@ def _list_account_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
     for account in accounts[:MAX_ACCOUNTS]:
         for pattern in patterns:
             paths.append(_expand_pattern(pattern, account))
-    return paths
+    return list(dict.fromkeys(paths))
 
 
 def _read_patterns(directory: str, problems: list[str]) -> list[str]:

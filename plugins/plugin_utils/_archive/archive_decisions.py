@@ -55,6 +55,7 @@ SIGNING_REFUSALS = frozenset(
     refusal.__name__
     for refusal in (
         _errors.SigningOnlyTypeRefused,
+        _errors.ConvertedKeyRefused,
         _errors.OpenSshKeyRefused,
         _errors.SshUseRefused,
         _errors.SigningUsageRefused,
@@ -281,13 +282,14 @@ def list_to_register(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVa
 
     Each key is returned once. Keys in that list can never be archived. An already archived key is left out, because
     forged evidence of signing must not block its recovery; it is only reported. A key whose algorithm can only sign is
-    also left out, because it is always refused anyway.
+    also left out, because it is always refused anyway, except an Ed25519 key, which could be converted to X25519.
     """
     first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
         if decision.state != "refused" or not decision.row["signing_usage"]:
             continue
-        if can_only_sign(decision.facts["algorithm"]):
+        algorithm = decision.facts["algorithm"]
+        if can_only_sign(algorithm) and algorithm != "ed25519":
             continue
         if decision.key_id not in vault_facts.registered and not vault_facts.list_valid(decision.key_id):
             first_by_key_id.setdefault(decision.key_id, decision)
@@ -316,7 +318,9 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
     if key_id in vault_facts.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.explain(key_id)}
     try:
-        check_against_vault(key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id))
+        check_against_vault(
+            key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id), vault_facts.originals.get(key_id)
+        )
     except ArchiveRefusal as error:
         return {"class": type(error).__name__, "message": str(error)}
     return None

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
@@ -267,7 +268,29 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
     return frozenset(unfrozen)
 
 
-def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
+def require_not_archived(vault: Vault, log: TaskLog, signing_keys: Mapping[str, bytes]) -> None:
+    """Raise the alarm if the vault has the secret of one of these signing keys, given as DER public keys by key ID.
+
+    Every writer of the signing register calls this afterwards.
+    """
+    # The secret of an Ed25519 key can only have been archived as an X25519 key.
+    key_ids = {curve25519.find_converted_id(public_key) or key_id for key_id, public_key in signing_keys.items()}
+    # An object that is not a valid record proves nothing: an attacker may have stored it to occupy the path.
+    revisions = records.read_valid(vault, sorted(key_ids))
+    archived = [valid[0] for valid in revisions.values() if valid]
+    if archived:
+        raise_alarm(vault, log, archived)
+
+
+def require_not_registered(vault: Vault, log: TaskLog, written: Mapping[str, Record]) -> None:
+    """Raise the alarm if the signing register covers the key of one of these new records, given by key ID."""
+    public_keys = {key_id: revision.public_key for key_id, revision in written.items()}
+    conflicts = signing_register.find_covering(vault, public_keys)
+    if conflicts:
+        raise_alarm(vault, log, [written[key_id] for key_id in conflicts])
+
+
+def raise_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
     """Log and store a security alert that these archived keys are also in the vault's list of signing keys, and fail.
 
     A key's recovery is also blocked (frozen) if its entry in that list has a valid proof of possession. In check mode,
@@ -277,19 +300,25 @@ def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
         SigningRegisterRefused: Always.
     """
     reason = "archived, and registered as a signing key"
+    key_ids = sorted(revision.key_id for revision in archived)
     if not log.check_mode:
-        for key_id in sorted(signing_register.find_proven(vault, key_ids)):
-            freeze(vault, key_id, reason, [paths.signing_key(key_id), paths.record(key_id, 1)])
+        for revision in archived:
+            entry_ids = signing_register.list_covering_ids(revision.key_id, revision.public_key)
+            for entry_id in sorted(signing_register.find_proven(vault, entry_ids)):
+                freeze(vault, revision.key_id, reason, [paths.signing_key(entry_id), paths.record(revision.key_id, 1)])
         log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
         alarms.add(vault, dict.fromkeys(key_ids, reason))
 
     remedy = "generate a new key"
     for key_id in key_ids:
         offer(remedy, "replace_key", key_id=key_id)
+    conversion = ""
+    if any(revision.algorithm == "x25519" for revision in archived):
+        conversion = ". An X25519 key has the secret of the Ed25519 key from which it was converted: replace both"
     raise SigningRegisterRefused(
         f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. It is "
         f"frozen if the key itself signed that registration. Revoke its certificates and {remedy}: its "
-        "signatures can no longer be trusted"
+        f"signatures can no longer be trusted{conversion}"
     )
 
 

@@ -12,7 +12,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
     freezes,
     new_archives,
-    records,
     signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
@@ -72,8 +71,5 @@ def register_signing_keys(
     signing_register.register_and_log(vault, log, entries)
 
     # Registering and archiving both write first and check afterwards, so at least one of them detects a conflict.
-    revisions = records.read_valid(vault, [entry.key_id for entry in entries])
-    archived = sorted(key_id for key_id, valid in revisions.items() if valid)
-    if archived:
-        freezes.raise_alarm(vault, log, archived)
+    freezes.require_not_archived(vault, log, {entry.key_id: entry.public_key for entry in entries})
     return warnings

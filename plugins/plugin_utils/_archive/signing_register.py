@@ -5,7 +5,8 @@
 """The signing register: every key that was generated for signing, or was refused because it signs.
 
 A registered key is never archived. Archiving checks the register before and again after it stores a record, and
-registering writes before it checks the records, so whichever comes later detects the other.
+registering writes before it checks the records, so whichever comes later detects the other. The entry of an Ed25519 key
+also covers the X25519 key with the same secret (curve25519.py).
 
 Entries are never removed, and any object under a key's ID counts, readable or not. An attacker therefore cannot hide a
 signing key by corrupting its entry. Only keys with a proof of possession are registered, and only an entry with a valid
@@ -14,12 +15,13 @@ proof freezes an archive. An attacker therefore cannot block the recovery of ano
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
@@ -89,6 +91,20 @@ def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the given key IDs that have an entry in the vault's list of signing keys, whether or not it is valid."""
     existing_paths = vault.exists(paths.signing_key(key_id) for key_id in key_ids)
     return frozenset(_get_key_id(path) for path in existing_paths)
+
+
+def list_covering_ids(key_id: str, public_key: bytes) -> tuple[str, ...]:
+    """Return the IDs under which an entry forbids archiving a key: its own, and those of its Ed25519 originals."""
+    return (key_id, *curve25519.list_original_ids(public_key))
+
+
+def find_covering(vault: Vault, public_keys: Mapping[str, bytes]) -> dict[str, str]:
+    """Return, by key ID, the ID of an entry that forbids archiving the key. ``public_keys`` is DER by key ID."""
+    candidates = []
+    for key_id, public_key in public_keys.items():
+        candidates += [(key_id, entry_id) for entry_id in list_covering_ids(key_id, public_key)]
+    registered = find_registered(vault, {entry_id for _key_id, entry_id in candidates})
+    return {key_id: entry_id for key_id, entry_id in candidates if entry_id in registered}
 
 
 def read_usages(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     agent_findings,
     archive_findings,
@@ -39,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import (
     Evidence,
     TrustStore,
+    attribute_to_converted_key,
     build_ssh_evidence,
     find_evidence,
 )
@@ -169,7 +171,10 @@ def _collect_signing_evidence(
     anchors = TrustStore(anchor_pems, all_certificates)
     if not vault:
         return {}
-    archived = set(vault.records)
+    converted_ids: dict[str, str] = {}  # by the ID of each possible Ed25519 original
+    for key_id, revisions in vault.records.items():
+        converted_ids.update(dict.fromkeys(curve25519.list_original_ids(revisions[0].public_key), key_id))
+    archived = {*vault.records, *converted_ids}
 
     copies: dict[str, list[ObservedKey]] = {}
     for key in all_keys:
@@ -188,15 +193,17 @@ def _collect_signing_evidence(
                 ssh_entries.setdefault(key_id, []).append(build_ssh_evidence(host.name, location))
 
     candidates = archived & vault.registered.union(copies, certificates, ssh_entries)
-    evidence_by_key = {}
+    evidence_by_key: dict[str, list[Evidence]] = {}
     for key_id in sorted(candidates):
         evidence = list(_find_register_evidence(key_id, vault))
         evidence += find_evidence(copies.get(key_id, ()), certificates.get(key_id, ()), anchors)
         # The entries in authorized_keys files are added only if the key's own hosts report no use for SSH.
         if not any(piece.is_ssh_use for piece in evidence):
             evidence += ssh_entries.get(key_id, ())
+        if key_id in converted_ids:
+            evidence = attribute_to_converted_key(key_id, evidence, copies.get(key_id, ()))
         if evidence:
-            evidence_by_key[key_id] = evidence
+            evidence_by_key.setdefault(converted_ids.get(key_id, key_id), []).extend(evidence)
     return evidence_by_key
 
 

@@ -218,7 +218,7 @@ class ObservedVault:
         records: By key ID, all valid revisions of the archive record.
         incomplete: The key ID and number of each revision whose sealed key or shares are missing.
         registered: The key IDs in the signing register.
-        proven: The archived keys among ``registered`` whose entry has a proof by the key itself.
+        proven: The entries among ``registered`` that cover an archived key, and have a valid proof.
         created: By key ID, the creation time in the signing register.
         frozen: By key ID, the reason for the freeze.
         findings: The problems with the vault's objects and its event log.

@@ -89,12 +89,19 @@ def _list_claims(hosts: Sequence[ObservedHost]) -> Iterator[_Claim]:
 @functools.lru_cache(maxsize=1024)  # A key may be stored in many locations.
 def _identify_public_key(pem: str) -> tuple[str, str] | None:
     """Compute the key ID and algorithm of a PEM public key, or return None if it cannot be parsed."""
-    body = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
     try:
-        der = base64.b64decode(body, validate=True)
-        return identity.identify(der)
+        return identity.identify(decode_public_key(pem))
     except (ValueError, FormatError, IndexError, OverflowError):
         return None
+
+
+def decode_public_key(pem: str) -> bytes:
+    """Return the DER of a PEM public key that a host has reported, or no bytes if it is malformed."""
+    body = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
+    try:
+        return base64.b64decode(body, validate=True)
+    except ValueError:
+        return b""
 
 
 def _find_contradiction(claim: _Claim, actual: tuple[str, str] | None) -> str | None:

@@ -20,7 +20,13 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import EXPORT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, finding_kinds, kept_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+    declared_usage,
+    finding_kinds,
+    fleet_keys,
+    kept_files,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
@@ -333,7 +339,8 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
     assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
     if assessed and assessed.key.is_destroyed:
         return _ARCHIVE_DESTROYED
-    is_registered = context.vault is not None and key.key_id in context.vault.registered
+    entry_ids = signing_register.list_covering_ids(str(key.key_id), fleet_keys.decode_public_key(key.public_key or ""))
+    is_registered = context.vault is not None and not context.vault.registered.isdisjoint(entry_ids)
     has_signing_certificate = any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates)
     if key.refusal or is_registered or has_signing_certificate:
         return _ARCHIVE_REFUSED

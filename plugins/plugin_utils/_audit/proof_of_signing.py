@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, islice, zip_longest
 from typing import Any
 
@@ -61,12 +61,14 @@ class Evidence:
         attachments: The DER objects with which the evidence can be verified later: the certificate or CSR, then each
             CA certificate up to the trust anchor.
         is_ssh_use: Whether the evidence is an SSH file that contains the public key.
+        original_id: The ID of the Ed25519 key that the evidence is about, if the archived key was converted from it.
     """
 
     text: str
     proof: str | None = None
     attachments: tuple[bytes, ...] = ()
     is_ssh_use: bool = False
+    original_id: str | None = None
 
     def describe(self) -> str:
         """Describe this evidence that a key signs, followed by the reason why it cannot be forged, if there is one."""
@@ -192,6 +194,16 @@ def find_evidence(
             evidence[f"ssh {key.host} {ssh_location}"] = build_ssh_evidence(key.host, ssh_location)
 
     return sorted(evidence.values(), key=lambda piece: (piece.proof is None, piece.text))
+
+
+def attribute_to_converted_key(
+    original_id: str, evidence: Iterable[Evidence], copies: Iterable[ObservedKey]
+) -> list[Evidence]:
+    """Turn the evidence and the copies of an Ed25519 key into evidence against the X25519 key with the same secret."""
+    pieces = list(evidence)
+    pieces += [Evidence(f"it is stored in {key.host}:{key.location}") for key in copies]
+    prefix = f"converted from the Ed25519 key {original_id[:16]}, and "
+    return [replace(piece, text=prefix + piece.text, original_id=original_id) for piece in pieces]
 
 
 def build_ssh_evidence(host: str, location: str) -> Evidence:

@@ -141,7 +141,7 @@ def _identify_evidence(key_id: str, piece: Evidence) -> str:
     """
     if piece.attachments:
         return f"SHA-256 {canonical.hash_bytes(piece.attachments[0])}"
-    return paths.signing_key(key_id)
+    return paths.signing_key(piece.original_id or key_id)
 
 
 def _format_in_full(key_id: str, piece: Evidence) -> str:

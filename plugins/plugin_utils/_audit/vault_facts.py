@@ -265,16 +265,20 @@ def _read_signing_register(
     """Read the vault's list of signing keys. ``revisions_by_key`` has the records of the archived keys.
 
     Returns:
-        All registered key IDs; the archived keys among them whose entry has a valid proof of possession; and the
+        All registered key IDs; those that cover an archived key and have a valid proof of possession; and the
         creation time of each entry, by key ID.
     """
+    covering_ids: set[str] = set()
+    for key_id, revisions in revisions_by_key.items():
+        covering_ids.update(signing_register.list_covering_ids(key_id, revisions[0].public_key))
+
     registered = set()
     try:
         for path in paging.walk_paths(vault, "signing/"):
             if path.count("/") == 1:
                 registered.add(path.split("/")[1])
     except VaultForbidden:
-        registered = set(signing_register.find_registered(vault, revisions_by_key))
+        registered = set(signing_register.find_registered(vault, covering_ids))
 
     created: dict[str, str] = {}
     key_ids = sorted(registered)
@@ -285,7 +289,7 @@ def _read_signing_register(
             if timestamp:
                 created[path.split("/")[1]] = timestamp
 
-    registered_and_archived = registered & set(revisions_by_key)
+    registered_and_archived = registered & covering_ids
     proven = signing_register.find_proven(vault, registered_and_archived)
     return frozenset(registered), proven, created
 

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     current_revisions,
     records,
     retired_revisions,
+    signing_register,
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
@@ -299,12 +300,14 @@ def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Rec
     keys. ``group_revisions`` has the revisions of each key's archive record, by key ID.
     """
     parts: set[str] = set()
+    entry_ids = set(group_revisions)
     for revisions in group_revisions.values():
         for revision in revisions:
             parts.update(records.list_object_paths(revision, group))
+            entry_ids.update(signing_register.list_covering_ids(revision.key_id, revision.public_key))
 
     object_paths = set(stored_shares.include_layered_paths(parts))
-    object_paths.update(paths.signing_key(key_id) for key_id in group_revisions)
+    object_paths.update(paths.signing_key(entry_id) for entry_id in entry_ids)
     return source.read(object_paths)
 
 

@@ -64,7 +64,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     new_archives,
     records,
     refusal_records,
-    signing_register,
     stored_shares,
     vault_guard,
 )
@@ -134,7 +133,7 @@ def run(
     task, rows = _add_predecessors(task, reply)
     refuse_agent_keys(rows[listed_count:], groups)
 
-    vault_facts = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
+    vault_facts = keys_in_vault.read(task.vault, _read_public_keys(rows))  # 2
     record_absent_agents(task, vault_facts.list_latest())
     log_warnings = vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", []))
     warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
@@ -175,6 +174,11 @@ def run(
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
+
+
+def _read_public_keys(rows: Iterable[protocol.FactsRow]) -> dict[str, bytes]:
+    """Return the DER public key of each existing key, by key ID."""
+    return {row["key_id"]: canonical.decode_base64(row["public_key"] or "") for row in rows if row["key_id"]}
 
 
 def _find_being_destroyed(
@@ -375,9 +379,7 @@ def _add_records(
         The records with their revision numbers, by key ID; and the event's number and digest.
     """
     written = records.add_many(task.vault, new_records)
-    conflicts = signing_register.find_registered(task.vault, written)  # 5
-    if conflicts:
-        freezes.raise_alarm(task.vault, task.log, sorted(conflicts))
+    freezes.require_not_registered(task.vault, task.log, written)  # 5
 
     archived = [(key_id, f"record {revision.number}") for key_id, revision in written.items()]
     head = task.log.write("archive", "success", archived, event_detail, new_keys=True)

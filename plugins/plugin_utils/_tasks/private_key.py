@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -40,10 +40,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
-    records,
     signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import raise_alarm
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import require_not_archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import (
     SIGNING_USAGES,
     SigningKey,
@@ -249,13 +248,8 @@ def _check_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply) -
     if not task.check_mode:
         _register_signing_keys(task, reply, signing_keys)
 
-    archived = []
-    for key_id, revisions in records.read_revisions(task.vault, sorted(signing_keys)).items():
-        # An object that is not a valid record proves nothing: an attacker may have stored it to occupy the path.
-        if any(isinstance(revision, Record) for revision in revisions):
-            archived.append(key_id)
-    if archived:
-        raise_alarm(task.vault, task.log, archived)
+    public_keys = {key_id: _decode_pem(cast(str, row["public_key"])) for key_id, (row, _usage) in signing_keys.items()}
+    require_not_archived(task.vault, task.log, public_keys)
 
 
 def _register_signing_keys(

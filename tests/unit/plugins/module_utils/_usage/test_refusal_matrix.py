@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import converted_keys
 import cryptography
 import pytest
 
@@ -107,6 +108,36 @@ def marked(algorithm: str, bits: str, *certified: str, usage: str | None = None,
 
 def openssh(kind: str, usage: str, *options: str) -> Callable:
     return lambda workshop: Case(workshop.openssh_key(kind, *options), usage, accept=True)
+
+
+def converted_from_ssh(destination: str | None, passphrase: str | None = None) -> Callable:
+    """An X25519 key whose original's public key or, with a passphrase, private key is at this path of the host."""
+
+    def make(workshop) -> Case:
+        private = workshop.openssh_key("ed25519")
+        public = private.with_suffix(".pub")
+        key = converted_keys.convert_file(private, workshop.keys / "key.pem")
+        if passphrase is not None:
+            workshop.run("ssh-keygen", "-p", "-a", 1, "-N", passphrase, "-f", private)
+            private.rename(workshop.folder / destination)
+        elif destination:
+            public.rename(workshop.folder / destination)
+        private.unlink(missing_ok=True)
+        public.unlink(missing_ok=True)
+        return Case(key, KA, accept=True)
+
+    return make
+
+
+def converted_from_certified(name: str, extension: str = "keyUsage = digitalSignature") -> Callable:
+    """An X25519 key whose original has a certificate in the key's directory."""
+
+    def make(workshop) -> Case:
+        key = workshop.key("ed25519")
+        workshop.certificate(key, extension, where=workshop.keys / name)
+        return Case(converted_keys.convert_file(key, key), KA, accept=True)
+
+    return make
 
 
 def certified(algorithm: str, *extensions: str, usage: str = KT, named: bool = True, request: bool = False) -> Callable:
@@ -352,6 +383,15 @@ def certtool_request(workshop) -> Case:
 REFUSED = [
     # 1. types that can only sign, whatever is declared
     Row("ed25519", "SigningOnlyTypeRefused", key_of("ed25519", KA, accept=True)),
+    Row("converted, host key", "ConvertedKeyRefused", converted_from_ssh("ssh/ssh_host_ed25519_key.pub")),
+    Row("converted, private host key", "ConvertedKeyRefused", converted_from_ssh("ssh/ssh_host_ed25519_key", "")),
+    Row("converted, user key", "ConvertedKeyRefused", converted_from_ssh("home/.ssh/id_ed25519.pub")),
+    Row("converted, encrypted user key", "ConvertedKeyRefused", converted_from_ssh("home/.ssh/work", "passphrase")),
+    Row("converted, authorized key", "ConvertedKeyRefused", converted_from_ssh("home/.ssh/authorized_keys")),
+    Row("converted, .pub in its directory", "ConvertedKeyRefused", converted_from_ssh("keys/old.pub")),
+    Row("converted, certificate", "ConvertedKeyRefused", converted_from_certified("cert.pem")),
+    Row("converted, mislabelled certificate", "ConvertedKeyRefused", converted_from_certified("cert.pem", KU_EC)),
+    Row("converted, old certificate", "ConvertedKeyRefused", converted_from_certified("cert.pem.0123456789abcdef")),
     Row("ed448", "SigningOnlyTypeRefused", key_of("ed448", KA, accept=True)),
     Row("dsa", "SigningOnlyTypeRefused", lambda workshop: Case(workshop.dsa_key(), KT, accept=True)),
     Row("rsassa-pss", "SigningOnlyTypeRefused", key_of("rsassa-pss", KT, accept=True)),
@@ -522,6 +562,7 @@ REFUSED = [
 ]
 
 ACCEPTED = [
+    Row("converted, original unknown", KA, converted_from_ssh(None)),
     Row("bound", KT, bound("rsa", KT)),
     Row("bound and declared", KA, bound("ec", KA, KA)),
     Row("another program's mark, certificate found", KT, marked("rsa", "03020410", KU_RSA)),

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+import converted_keys
 import pytest
 import story
 from cryptography import x509
@@ -521,3 +522,15 @@ def test_garbage_in_the_register_freezes_nothing(case: Case) -> None:
     case.approve(0)
     case.approve(1)
     case.assert_back()
+
+
+def test_a_signing_key_that_is_converted_on_another_host_is_refused(scene: story.Scene) -> None:
+    signer = scene.machine("signer")
+    original_id = scene.generate(signer, "sign.key", "signature", "ed25519")
+    host = scene.machine("mail1")
+    converted_keys.convert_file(signer.folder / "sign.key", host.folder / "mail.key")
+    (row,) = scene.archive(host, item={"accept_declared_usage": True})["results"]
+    assert row["refusal"]["class"] == "SigningRegisterRefused"
+    assert f"converted from an Ed25519 key ({original_id[:16]}" in row["refusal"]["message"]
+    with open_vault({"path": str(scene.vault_path)}, False) as vault:
+        assert not vault.list("sealed/")
