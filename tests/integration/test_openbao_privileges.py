@@ -31,6 +31,7 @@ shares/OTHER/           CM       M        -     ML      MLD       CRML
 layered/OWN/            CM       M        RM    ML      MLD       CRML
 layered/OTHER/          CM       M        -     ML      MLD       CRML
 requests/               -        CRM      RML   RML     -         CRML
+requests/disk/k/        RM       CRM      RML   RML     -         CRML
 approvals/r/k/OWN/      -        RML      CRML  RML     RML       CRML
 approvals/r/k/OTHER/    -        RML      RML   RML     RML       CRML
 approvals/handover/k/OWN/    -   RML      CRML  RML     RMLD      CRML
@@ -163,6 +164,11 @@ def test_the_matrix(trier: PermissionTester, logins: dict[str, Login], objects: 
     expected = {folder: row[DUTIES.index(duty)] for folder, row in MATRIX.items()}
     assert trier.capabilities(logins[duty], MATRIX, objects) == expected
     assert trier.cells(logins[duty], dict.fromkeys(MATRIX, VERBS), objects) == expected
+
+
+def test_an_archiver_sees_only_that_a_first_approval_exists(trier: PermissionTester, logins: dict[str, Login]) -> None:
+    prefix = f"approvals/r/k/{OWN}/"
+    assert trier.capabilities(logins["archiver"], [prefix], "1") == {prefix: "M"}
 
 
 def test_every_cell_of_the_matrix_is_one_that_can_be_tried() -> None:

@@ -45,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
+    released_disk_keys,
     stored_requests,
     vault_contents,
 )
@@ -62,7 +63,7 @@ ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit
 _SUBJECT_PATTERN = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER_PREFIX = "drill-"
-_LETTER_PREFIXES = ("requests/letter/", "requests/mailbox/")
+_SKIPPED_PREFIXES = ("requests/letter/", "requests/mailbox/", released_disk_keys.PREFIX)
 _SIGNED_PREFIX = b'{"payload":'
 
 #: JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
@@ -153,11 +154,11 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
 def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
     """Yield the vault paths of recovery requests and of decisions that the agents vote on.
 
-    The task messages to recovery agents that are stored among them are skipped.
+    The letters to recovery agents and the notes about disk keys that are stored among them are skipped.
     """
     for prefix in ("requests/", "decisions/"):
         for path in paging.walk_paths(vault, prefix):
-            if not path.startswith(_LETTER_PREFIXES):
+            if not path.startswith(_SKIPPED_PREFIXES):
                 yield path
 
 

@@ -8,7 +8,8 @@ A statement is merged if its path ends with an agent's ID and a number, and that
 a different statement under that number, it gets the next free number. A statement that a decision has since destroyed
 is not restored. Readers verify the content of statements, as always.
 
-The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py).
+The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py), and
+so are its notes about requests for disk keys.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import merged_history
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
@@ -202,8 +204,9 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol
     retention = merged_history.find_retention_changes(copy, task.vault)
     key_states = _describe_key_states(retention)
     event_objects = merged_history.pack_diverged_events(copy, task.vault)
+    disk_notes = released_disk_keys.list_unmerged_notes(copy, task.vault)
 
-    changed = bool(statements.new or event_objects or key_states)
+    changed = bool(statements.new or event_objects or key_states or disk_notes)
     if changed and not task.check_mode:
         # The event is written first, as for an approval.
         detail = _build_event_detail(copy, agents, counts_by_agent)
@@ -211,6 +214,8 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol
         task.log.remember_head(new_head, binds_copies=bool(key_states))
 
         task.vault.create(event_objects)
+        for key_id, note in disk_notes:
+            released_disk_keys.add_note(task.vault, [key_id], note)
         for path in statements.new:
             content = copy.read([path])[path]
             thinned_series.add(task.vault, _get_series_prefix(path), content)
