@@ -22,7 +22,7 @@ import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, pkcs12
 from exporting import PASSWORD, Host, openssl, read_pkcs12
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_summary
 
 #: Profile and MAC of every kind of file.
 KINDS = [("modern", "hmac"), ("modern", "pbmac1"), ("windows", "hmac"), ("legacy", "hmac")]
@@ -41,7 +41,7 @@ def done(*command: object, stdin: str = PASSWORD + "\n") -> str:
 
 def read_back(path: Path) -> set[str]:
     """The key IDs that our reader finds in a file."""
-    return {key.key_id for key in pkcs12_open.read(path.read_bytes(), PASSWORD).keys}
+    return {key.key_id for key in pkcs12_summary.read(path.read_bytes(), PASSWORD).keys}
 
 
 @pytest.fixture(scope="module")
@@ -210,7 +210,7 @@ def test_files_of_openssl_and_certtool_are_read(host: Host) -> None:
     for name, options in forms.items():
         path = host.out / f"openssl-{name}.p12"
         done(*base, "-out", path, "-name", "Alice", *options)
-        opened = pkcs12_open.read(path.read_bytes(), PASSWORD)
+        opened = pkcs12_summary.read(path.read_bytes(), PASSWORD)
         assert [key.key_id for key in opened.keys] == [host.key_id("new")], name
         assert opened.keys[0].friendly_name == "Alice", name
         assert (opened.keys[0].certificate is not None, len(opened.chain), opened.profile) == (True, 1, "other"), name

@@ -214,11 +214,12 @@ _SIGN_LATER = """
 import importlib, json, sys
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 errors = importlib.import_module(base + "_errors")
-card, uri = (importlib.import_module(base + "_tokens." + name) for name in ("card", "uri"))
+card_logins, uri = (importlib.import_module(base + "_tokens." + name) for name in ("card_logins", "uri"))
 dsse = importlib.import_module(base + "_formats.dsse")
 asked = json.loads(sys.stdin.readline())
 try:
-    with card.opened([card.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])]) as (key,):
+    requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])
+    with card_logins.opened([requested]) as (key,):
         dsse.sign(b"before", "application/x", key)
         print("ready", flush=True)
         sys.stdin.readline()

@@ -68,10 +68,11 @@ def test_who_looks_is_told_and_nobody_works_with_one(host: TokenHost) -> None:
 _USED = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins, uri
 asked = json.load(sys.stdin)
 try:
-    with card.opened([card.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])]):
+    requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])
+    with card_logins.opened([requested]):
         told = ""
 except KeyUnreadable as error:
     told = str(error)

@@ -124,8 +124,11 @@ SAFE = {
         "remove_pending_switch": STATE,
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
-        "activate_public_files": CERTIFICATE,
         "write_pending_switch": STATE,
+    },
+    "module_utils/_rotation/switch_files.py": {
+        "activate_public_files": CERTIFICATE,
+        "complete_switch": "removes a second hard link to the key in use",
     },
     "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
     "module_utils/_rotation/key_formats.py": {"_rewrite": "writes the same key in another format"},

@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
     certificate_signature,
+    certificate_signing,
     identity,
     pem,
 )
@@ -221,7 +222,7 @@ class CertificateAuthority:
 
     def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
-        return certificate_signature.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
+        return certificate_signing.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
 
 
 def _find_first_to_expire(path: Sequence[x509.Certificate]) -> x509.Certificate:

@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
 
 try:
     from cryptography import x509
@@ -118,7 +118,7 @@ class Crl:
         number = max(int(now.timestamp()), read_number(self._current) + 1, imported_number + 1)
         builder = builder.add_extension(x509.CRLNumber(number), critical=False)
 
-        signed = certificate_signature.sign(builder, key)
+        signed = certificate_signing.sign(builder, key)
         pem_file = safe_files.NewFile(self.path, signed.public_bytes(Encoding.PEM), 0o644)
         der_file = safe_files.NewFile(self._der_path, signed.public_bytes(Encoding.DER), 0o644)
         safe_files.replace_all([pem_file, der_file])

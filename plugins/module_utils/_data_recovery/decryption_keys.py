@@ -59,13 +59,13 @@ def load_decryptors(items: Sequence[KeyItem], lock_in: str | None = None) -> Ite
         return
 
     # Imported lazily, so that a host with only key files does not load the token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
 
     requested = []
     for number in token_numbers:
         uri = _parse_uri(items[number]["key"], number)
-        requested.append(card.RequestedKey(f"keys[{number}]", uri, items[number]["pin"]))
-    with card.opened(requested, lock_in) as token_keys:
+        requested.append(card_logins.RequestedKey(f"keys[{number}]", uri, items[number]["pin"]))
+    with card_logins.opened(requested, lock_in) as token_keys:
         keys.update(zip(token_numbers, token_keys))
         yield _build_decryptors(items, keys, certificates)
 

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decrypt a whole PKCS#12 file from any program, and describe its keys, certificates and protection.
+"""Decrypt a whole PKCS#12 file from any program.
 
 Unlike the search of a host (pkcs12.py), this requires that a MAC verifies and that every part is decrypted. No part is
 decrypted before the MAC has shown that the file's author knew the password; without a MAC, the time is limited.
@@ -11,7 +11,6 @@ On a host without Cryptodome, cryptography decrypts RC2 and RC4, after their ite
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -28,9 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem, pkcs8
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
@@ -42,33 +40,6 @@ _DATA = "1.2.840.113549.1.7.1"
 #: For all parts together.
 _MAX_ITERATIONS = 20_000_000
 _MAX_SECONDS = 20
-
-
-@dataclass(frozen=True)
-class KeySummary:
-    """A key in a PKCS#12 file; ``certificate`` is a digest."""
-
-    key_id: str
-    friendly_name: str | None
-    certificate: str | None
-
-
-@dataclass(frozen=True)
-class FileSummary:
-    """The public facts of a PKCS#12 file.
-
-    Attributes:
-        keys: Sorted by key ID.
-        chain: The sorted digests of the other certificates.
-        profile: The name of the export profile, or ``other``.
-        windows_provider: The provider that all keys name, or None.
-    """
-
-    keys: tuple[KeySummary, ...]
-    chain: tuple[str, ...]
-    profile: str
-    mac: pkcs12_mac.Mac
-    windows_provider: str | None = None
 
 
 @dataclass(frozen=True)
@@ -86,29 +57,6 @@ class DecryptedFile:
     is_key_rewritten: bool = False
 
 
-def read(data: bytes, password: str) -> FileSummary:
-    """Verify and decrypt a PKCS#12 file, and return its key IDs, certificate digests and algorithms.
-
-    Raises:
-        WrongPassphrase: The password is wrong.
-        KeyUnreadable: The file is not valid PKCS#12, has no MAC, or has too many iterations.
-    """
-    decrypted = decrypt(data, password)
-    if decrypted.mac is None:
-        raise KeyUnreadable("not a readable PKCS#12 file: it has no MAC, so it may have been altered")
-
-    contents = decrypted.contents
-    with _translate_format_errors():
-        keys, chain = _describe_contents(contents)
-        providers = {
-            _read_bmp_string_attribute(attributes, pkcs12_write.WINDOWS_PROVIDER)
-            for attributes in contents.key_attributes
-        }
-    profile = export_profiles.identify_profile(list(decrypted.schemes), decrypted.mac.hash)
-    provider = providers.pop() if len(providers) == 1 else None
-    return FileSummary(keys, chain, profile, decrypted.mac, provider)
-
-
 def decrypt(data: bytes, password: str) -> DecryptedFile:
     """Decrypt every part of a PKCS#12 file, and verify its MAC if it has one.
 
@@ -119,12 +67,12 @@ def decrypt(data: bytes, password: str) -> DecryptedFile:
     if data[:1] != b"\x30":
         hint = "a PEM file, " if pem.looks_like_pem(data) else ""
         raise KeyUnreadable(f"it is {hint}not a PKCS#12 file")
-    with _translate_format_errors():
+    with translate_format_errors():
         return _verify_and_decrypt(data, password)
 
 
 @contextlib.contextmanager
-def _translate_format_errors() -> Iterator[None]:
+def translate_format_errors() -> Iterator[None]:
     """Translate parsing errors into KeyUnreadable."""
     try:
         yield
@@ -204,52 +152,12 @@ def _decrypt_with_cryptography(
     return pkcs12.Contents(keys, certificates, 0, contents.key_attributes or ({},), ({},) * len(certificates))
 
 
-def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[KeySummary, ...], tuple[str, ...]]:
-    """Return each PKCS#12 key's ID, name and certificate digest, and the digests of the remaining certificates.
-
-    Certificates are matched to keys by their public key, regardless of the bag attributes.
-    """
-    certified_key_ids = [_compute_certificate_key_id(certificate) for certificate in contents.certificates]
-    key_ids = [compute_key_id(key) for key in contents.keys]
-
-    digests = set()
-    digests_by_key_id: dict[str, str] = {}
-    for certificate, key_id in zip(contents.certificates, certified_key_ids):
-        digest = _compute_sha256(certificate)
-        digests.add(digest)
-        if key_id in key_ids:
-            digests_by_key_id.setdefault(key_id, digest)
-
-    keys = []
-    for key_id, attributes in zip(key_ids, contents.key_attributes):
-        keys.append(KeySummary(key_id, read_friendly_name(attributes), digests_by_key_id.get(key_id)))
-    keys.sort(key=lambda key: key.key_id)
-    chain = digests - set(digests_by_key_id.values())
-    return tuple(keys), tuple(sorted(chain))
-
-
-def compute_key_id(key: bytes) -> str:
-    """Return the SHA-256 digest of a DER PrivateKeyInfo's public key."""
-    return _compute_sha256(pkcs8.extract_public_key(pkcs8.parse(key)))
-
-
-def _compute_certificate_key_id(certificate: bytes) -> str:
-    """Return the SHA-256 digest of a DER certificate's public key, or an empty string if it is malformed."""
-    with contextlib.suppress(FormatError):
-        return _compute_sha256(cms_parts.read_certificate_parts(certificate)[2])
-    return ""
-
-
-def _compute_sha256(data: bytes) -> str:
-    return hashlib.sha256(data).hexdigest()
-
-
 def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
     """Return the friendlyName among a PKCS#12 bag's attributes, or None."""
-    return _read_bmp_string_attribute(attributes, pkcs12_write.FRIENDLY_NAME)
+    return read_bmp_string_attribute(attributes, pkcs12_write.FRIENDLY_NAME)
 
 
-def _read_bmp_string_attribute(attributes: dict[str, bytes], oid: str) -> str | None:
+def read_bmp_string_attribute(attributes: dict[str, bytes], oid: str) -> str | None:
     """Return the text of the bag attribute with this OID, or None if it is missing or not a BMPString."""
     value = attributes.get(oid)
     if value is None or value[0] != pkcs12_write.BMP_STRING:

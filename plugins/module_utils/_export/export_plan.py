@@ -14,7 +14,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import export_profiles, pkcs12_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
+    export_profiles,
+    pkcs12_summary,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     KeyNotFound,
@@ -311,7 +314,7 @@ def _describe_pkcs8(spec: ExportSpec, content: bytes) -> ExportFacts:
 
 def _describe_pkcs12(spec: ExportSpec, content: bytes) -> ExportFacts:
     """Decrypt an exported PKCS#12 file, and describe its keys, certificates, encryption and MAC."""
-    summary = pkcs12_open.read(content, spec.password)
+    summary = pkcs12_summary.read(content, spec.password)
     keys = [
         ExportedKeyFacts(key_id=key.key_id, certificate=key.certificate, friendly_name=key.friendly_name)
         for key in summary.keys

@@ -13,17 +13,26 @@ import base64
 import binascii
 import hashlib
 import json
+import re
 from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, UnknownVersion
 
 _MAX_INTEGER = 2**53 - 1
+_HEX = re.compile("[0-9a-f]*")
 
 
 def hash_bytes(data: bytes) -> str:
     """Return the SHA-256 digest in lower-case hex."""
     return hashlib.sha256(data).hexdigest()
+
+
+def check_digest(value: object, digits: int = 64) -> str:
+    """Return ``value`` if it consists of exactly ``digits`` lower-case hex digits, or raise FormatError."""
+    if not isinstance(value, str) or len(value) != digits or not _HEX.fullmatch(value):
+        raise FormatError(f"a value is not {digits} lower-case hexadecimal digits")
+    return value
 
 
 def encode_base64(data: bytes) -> str:

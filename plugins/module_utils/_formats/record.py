@@ -20,6 +20,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, UnknownVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 
 VERSION = "keyops-record/1"
 WRAPPED_KEY_VERSION = "keyops-record/2"
@@ -51,7 +52,6 @@ _AGENT_FIELDS: dict[str, type] = {
 #: The members in version 2.
 _TOKEN_FIELDS = {**_FIELDS, "wrapping": str}
 _TOKEN_AGENT_FIELDS = {**_AGENT_FIELDS, "wrapping_certificate": str}
-_HEX = re.compile("[0-9a-f]*")
 #: Every record names the same few agents, so their certificates are decoded and kept in memory only once.
 _decode_certificate = functools.lru_cache(maxsize=1024)(canonical.decode_base64)
 _WRAPPINGS = ("aes-kwp", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad")
@@ -188,13 +188,6 @@ def _load_any_version(data: bytes) -> dict[str, Any]:
         return canonical.load_object(data, VERSION, _FIELDS)
     except UnknownVersion:
         return canonical.load_object(data, WRAPPED_KEY_VERSION, _TOKEN_FIELDS)
-
-
-def check_digest(value: object, digits: int = 64) -> str:
-    """Return ``value`` if it consists of exactly ``digits`` lower-case hex digits, or raise FormatError."""
-    if not isinstance(value, str) or len(value) != digits or not _HEX.fullmatch(value):
-        raise FormatError(f"a value is not {digits} lower-case hexadecimal digits")
-    return value
 
 
 def check_id(value: str, option: str) -> str:

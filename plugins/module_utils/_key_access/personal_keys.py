@@ -64,13 +64,13 @@ def open_keys(
         return
 
     # Imported lazily: an agent with key files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
 
     requested = []
     for name in on_tokens:
         uri = _parse_uri(params[name], name)
-        requested.append(card.RequestedKey(name, uri, params.get(f"{name}_pin")))
-    with card.opened(requested, lock_directory) as token_keys:
+        requested.append(card_logins.RequestedKey(name, uri, params.get(f"{name}_pin")))
+    with card_logins.opened(requested, lock_directory) as token_keys:
         keys.update(zip(on_tokens, token_keys))
         yield [keys[name] for name in options]
 

@@ -10,7 +10,7 @@ The new key, certificate and CSR become the successor again, so the next run gen
 3. Rename the old key to the name in use.
 4. Forget the switch, and give the successor the form in which it was generated.
 
-After a kill before 3, the switch is still pending, and ``rotation_files.complete_switch`` undoes 1 and 2. After 3, the
+After a kill before 3, the switch is still pending, and ``switch_files.complete_switch`` undoes 1 and 2. After 3, the
 successor is ready. Each key and certificate has a file name at all times.
 
 Data may already be encrypted to a new nonsigning key, so such a switch is never undone. The caller checks what only
@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     replaced_keys,
     rotation_files,
     rotation_lock,
+    switch_files,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption, PendingSwitch
 
@@ -125,7 +126,7 @@ def restore(item: RestoreItem, state_dir: str) -> None:
         pending = rotation_files.read_pending_switch(state_dir, reference.parse_path(item["key"]).path)
         if pending is None:
             raise AssertionError("a previous key implies a pending switch")
-        rotation_files.complete_switch(item, pending)  # an earlier switch or restore may have been interrupted
+        switch_files.complete_switch(item, pending)  # an earlier switch or restore may have been interrupted
         _swap_files(item, pending)
 
         replaced_keys.discard(state_dir, pending.key, pending.old_key_id)  # 4
@@ -137,8 +138,8 @@ def restore(item: RestoreItem, state_dir: str) -> None:
 def _swap_files(item: RestoreItem, pending: PendingSwitch) -> None:
     """Give the new files the successor's names, and the old files the names in use."""
     moves = []
-    for option in reversed(rotation_files.list_public_file_options(item)):  # 1
-        path = rotation_files.resolve_public_path(item, option)
+    for option in reversed(switch_files.list_public_file_options(item)):  # 1
+        path = switch_files.resolve_public_path(item, option)
         old_path = _get_old_path(item, option, pending)
         if not os.path.lexists(path) or rotation_files.is_same_file(path, old_path):
             continue  # the new key has no such file of its own
@@ -162,9 +163,9 @@ def _remove_second_names(item: RestoreItem, pending: PendingSwitch) -> None:
     """Remove the kept certificate or CSR of the restored key where the file in use has the same content."""
     if key_bundles.is_requested(item):
         safe_files.remove(_get_old_path(item, "certificate", pending))
-    for option in rotation_files.list_public_file_options(item):
+    for option in switch_files.list_public_file_options(item):
         old_path = _get_old_path(item, option, pending)
-        if rotation_files.is_same_file(old_path, rotation_files.resolve_public_path(item, option)):
+        if rotation_files.is_same_file(old_path, switch_files.resolve_public_path(item, option)):
             safe_files.remove(old_path)
 
 

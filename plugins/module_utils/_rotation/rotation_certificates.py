@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     NextCertificate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
@@ -155,10 +155,10 @@ def _extract_dh_parameters(certificate_file: CertificateFile | None) -> bytes:
 
 def copy_attributes_to_successor(item: KeyItem) -> None:
     """Give the successor's certificate and CSR the mode, owner, group and extended attributes of the current ones."""
-    for option in rotation_files.list_public_file_options(item):
+    for option in switch_files.list_public_file_options(item):
         next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, option))
         if not _has_challenge_password(next_path):  # the old file may be world-readable
-            rotation_files.copy_attributes(rotation_files.resolve_public_path(item, option), next_path)
+            switch_files.copy_attributes(switch_files.resolve_public_path(item, option), next_path)
 
 
 def read_successor_leaf(item: KeyItem, key_id: str) -> CertificateFacts | None:

@@ -28,11 +28,10 @@ from typing import Any, Literal, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
-    OptionError,
     StateError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -106,16 +105,6 @@ def build_base_path(item: KeyPaths, option: FileOption) -> str:
     return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
 
 
-def list_public_file_options(item: RotationPaths) -> list[FileOption]:
-    """Return which of a key's options ``certificate`` and ``request`` (the CSR) name a separate file."""
-    options: list[FileOption] = []
-    if item["certificate"] and not key_bundles.is_requested(item):
-        options.append("certificate")
-    if item["request"]:
-        options.append("request")
-    return options
-
-
 def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
     """Return the paths at which the certificate and the CSR of a replaced key may be."""
     options: Sequence[FileOption] = ("certificate", "request")
@@ -130,32 +119,6 @@ def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
             if members.get(option):
                 paths.append(build_predecessor_name(build_base_path(variant, option), key_id))
     return paths
-
-
-def check_directories(items: Sequence[RotationPaths]) -> None:
-    """Raise OptionError if a key's ``rotation_dir`` (for its old and new files) is unusable, or names clash in it."""
-    paths_by_base: dict[str, str] = {}
-    for item in items:
-        if not item["rotation_dir"]:
-            continue
-        directory = os.path.normpath(item["rotation_dir"])
-        existing = directory if os.path.lexists(directory) else os.path.dirname(directory)
-        if not os.path.isabs(directory) or not os.path.isdir(existing):
-            raise OptionError(f"rotation_dir: {directory} is not the absolute path of a directory whose parent exists")
-
-        options = list_public_file_options(item)
-        if os.path.isabs(item["key"]):
-            options.append("key")
-        for option in options:
-            path = get_path(item, option)
-            first_path = paths_by_base.setdefault(build_base_path(item, option), path)
-            if first_path != path:
-                raise OptionError(f"rotation_dir: {path} and {first_path} need different directories")
-            if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
-                raise OptionError(
-                    f"rotation_dir: {directory} is on another file system than {path}; choose a directory on the same "
-                    "one"
-                )
 
 
 def list_predecessor_candidates(item: KeyPaths) -> list[tuple[str, str]]:
@@ -290,82 +253,6 @@ def is_same_file(path: str, other_path: str) -> bool:
     if not os.path.lexists(path) or not os.path.lexists(other_path):
         return False
     return os.path.samestat(os.lstat(path), os.lstat(other_path))
-
-
-def resolve_public_path(item: RotationPaths, option: FileOption) -> str:
-    """Return the path of the certificate or CSR in use. For a symbolic link that is its target, so the link is kept.
-
-    Raises:
-        FileError: The link is dangling, or another user could redirect it to a file that is then overwritten.
-    """
-    path = get_path(item, option)
-    if not os.path.islink(path):
-        return path
-
-    file, path_owners = safe_directories.open_through_links(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
-    os.close(file)
-    target = os.path.realpath(path)
-    if path_owners.keys() - {0, os.geteuid()}:
-        raise FileError(
-            f"{path}: another user could redirect this symbolic link, so it is not written through; give the path of "
-            f"the file itself as {option}"
-        )
-    return target
-
-
-def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
-    """Link the current certificate and CSR to the paths at which they are kept after the rotation."""
-    for option in list_public_file_options(item):
-        path = resolve_public_path(item, option)
-        if os.path.lexists(path):
-            create_hard_link(path, build_predecessor_name(build_base_path(item, option), old_key_id))
-
-
-def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
-    """Move the successor key's certificate and CSR to their final paths, unless that is done already."""
-    for option in list_public_file_options(item):
-        base_path = build_base_path(item, option)
-        next_path = build_successor_name(base_path)
-        if not os.path.lexists(next_path):
-            continue
-
-        path = resolve_public_path(item, option)
-        old_path = build_predecessor_name(base_path, old_key_id)
-        if os.path.lexists(path) and not os.path.lexists(old_path) and not is_same_file(path, next_path):
-            create_hard_link(path, old_path)  # an interrupted restore has moved the old file back
-        move(next_path, path)
-
-    if key_bundles.is_requested(item):
-        safe_files.remove(build_successor_name(build_base_path(item, "certificate")))
-
-
-def complete_switch(item: RotationPaths, pending: PendingSwitch) -> None:
-    """Give the certificate and CSR of an activated key file their final paths, also after an interrupted restore."""
-    next_path = build_successor_name(build_base_path(item, "key"))
-    if is_same_file(next_path, pending.key):
-        move(next_path, pending.key)
-    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
-    if not os.path.lexists(next_path):
-        activate_public_files(item, pending.old_key_id)
-
-
-def may_change_attributes(file: safe_files.ExistingFile) -> bool:
-    """Return whether this process may change the file's mode and owner, and the file has no other hard link."""
-    return file.links == 1 and os.geteuid() in (0, file.uid)
-
-
-def copy_attributes(path: str, next_path: str) -> None:
-    """Give a new certificate or CSR the old file's mode, owner, group and extended attributes.
-
-    Symbolic links have none. Another user's file is left unchanged, since its content is public.
-    """
-    if os.path.islink(path) or os.path.islink(next_path):
-        return
-    old = safe_files.read_existing(path)
-    new = safe_files.read_existing(next_path)
-    if old is not None and new is not None and may_change_attributes(new):
-        protection = safe_files.choose_replacement_protection(old, None, None, None)
-        safe_files.set_attributes(new, **protection, extended_attributes_from=path)
 
 
 def move(path: str, new_path: str) -> None:

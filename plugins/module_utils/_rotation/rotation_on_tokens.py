@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     replaced_keys,
     rotation_certificates,
     rotation_files,
+    switch_files,
     switch_obstacles,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
@@ -394,7 +395,7 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
         predecessor_ids = {str(old.key_id) for old in key.old_keys}
         replaced_keys.add(state_dir, key.location, pending.old_key_id, predecessor_ids)
         rotation_files.write_pending_switch(state_dir, pending)
-        rotation_files.preserve_public_files(key.item, pending.old_key_id)
+        switch_files.preserve_public_files(key.item, pending.old_key_id)
     if pending is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
 
@@ -407,7 +408,7 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
     # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
     has_further_successor = key.switched and key.successor is not None
     if not has_further_successor:
-        rotation_files.activate_public_files(key.item, pending.old_key_id)
+        switch_files.activate_public_files(key.item, pending.old_key_id)
     return _build_result_row(key, "switched", True, pending)
 
 

@@ -15,8 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     replaced_keys,
     rotation_certificates,
-    rotation_files,
     rotation_lock,
+    switch_files,
 )
 
 
@@ -36,7 +36,7 @@ def run_step(
     archiving of each key are updated with the keys' new locations.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    rotation_files.check_directories(task.params["keys"])
+    switch_files.check_directories(task.params["keys"])
     if task.step == protocol.INSPECT.name:
         inspection: FlowResult[protocol.InspectionReply, protocol.InspectionRow] = step(task, state_dir)
         return replace(inspection, relay=_build_inspection_reply(task, inspection.results, state_dir))

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption
 
 
@@ -44,9 +44,9 @@ def check(item: KeyItem, key_id: str) -> None:
     """Raise FileError or OptionError if the files of the key in use, ``key_id``, cannot be switched."""
     if not reference.is_token(item["key"]):
         _check_key_file(item, key_id)
-    for option in rotation_files.list_public_file_options(item):
+    for option in switch_files.list_public_file_options(item):
         _check_public_file(item, option, key_id)
-    if item["rotation_dir"]:  # it or its parent exists (rotation_files.check_directories)
+    if item["rotation_dir"]:  # it or its parent exists (switch_files.check_directories)
         safe_directories.check_writable(os.path.normpath(item["rotation_dir"]))
 
 
@@ -115,7 +115,7 @@ def _inherits_group(item: KeyItem, file: safe_files.ExistingFile) -> bool:
 def _check_public_file(item: KeyItem, option: FileOption, key_id: str) -> None:
     """Raise FileError if a certificate or CSR cannot be replaced, or if a link to it would keep the old one."""
     declared_path = rotation_files.get_path(item, option)
-    path = rotation_files.resolve_public_path(item, option)
+    path = switch_files.resolve_public_path(item, option)
     _check_writable(path)
     if path != declared_path:
         _check_link_target(item, option, path, key_id)

@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownVersion,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 
 _Parsed = TypeVar("_Parsed", bound="Document")

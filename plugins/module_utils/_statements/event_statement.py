@@ -12,7 +12,7 @@ from typing import Annotated, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Codec, Digest, Statement, Time
 
 OUTCOMES = ("success", "refused", "failed", "alarm")

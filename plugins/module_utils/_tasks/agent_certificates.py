@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    certificate_signature,
+    certificate_signing,
     identity,
     pem,
     reference,
@@ -202,7 +202,7 @@ def _issue_missing_certificates(
     else:
         signing_certificate = _find_certificate(params, [], "signing_certificate")
         issuer = signing_certificate.subject
-    issuer_key_identifier = certificate_signature.build_authority_key_identifier(
+    issuer_key_identifier = certificate_signing.build_authority_key_identifier(
         signing_key.public_key(), signing_certificate
     )
 
@@ -296,4 +296,4 @@ def _sign_certificate(
             builder = builder.add_extension(extension.value, extension.critical)
     for identifier in key_identifiers:
         builder = builder.add_extension(identifier, critical=False)
-    return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)
+    return certificate_signing.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     MAX_KEY_FILE_SIZE,
     check_new_passphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_post_quantum_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
@@ -155,8 +155,8 @@ def _issue_certificate(params: protocol.Options, key: Any) -> bytes:
     )
     builder = builder.add_extension(usage, critical=True)
     builder = builder.add_extension(
-        certificate_signature.build_authority_key_identifier(issuer.public_key(), issuer), critical=False
+        certificate_signing.build_authority_key_identifier(issuer.public_key(), issuer), critical=False
     )
 
     with personal_keys.open_keys(params, ["signing_key"]) as (signing_key,):
-        return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)
+        return certificate_signing.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

@@ -32,7 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    eligibility,
+    explicit_usage,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 
@@ -144,7 +147,7 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
     row["container"] = facts.container
     row["public_key"] = canonical.encode_base64(facts.public_key)
     if key.refusal:
-        row["signing_usage"] = signing_evidence.find_explicit_usage(key.evidence)
+        row["signing_usage"] = explicit_usage.find_explicit_usage(key.evidence)
     return {**row, **_describe_remaining_refusal(key)}
 
 

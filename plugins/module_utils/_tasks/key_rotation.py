@@ -63,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     rotation_certificates,
     rotation_files,
     rotation_relay,
+    switch_files,
     switch_obstacles,
 )
 
@@ -328,11 +329,11 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
         rotation_files.write_pending_switch(state_dir, pending)
 
         rotation_files.create_hard_link(key.path, key.get_predecessor_path(old_key_id))  # 2
-        rotation_files.preserve_public_files(key.item, old_key_id)
+        switch_files.preserve_public_files(key.item, old_key_id)
 
         rotation_files.move(key.next_path, key.path)  # 3
 
-    rotation_files.complete_switch(key.item, pending)
+    switch_files.complete_switch(key.item, pending)
     return _build_result_row(key, "switched", True, pending)
 
 
@@ -377,7 +378,7 @@ def _set_successor_attributes(key: _ObservedKey) -> None:
     This precedes the renaming, so that a service can read its key at all times.
     """
     next_file, mode, owner, group = _choose_attributes(key)
-    if safe_files.needs_attribute_change(next_file, mode, owner, group) or rotation_files.may_change_attributes(
+    if safe_files.needs_attribute_change(next_file, mode, owner, group) or switch_files.may_change_attributes(
         next_file
     ):
         safe_files.set_attributes(next_file, mode, owner, group, extended_attributes_from=key.path)
@@ -429,7 +430,7 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     if key.pending_switch is None or not key.switched:
         return _build_result_row(key, key.state, False)
 
-    rotation_files.complete_switch(key.item, key.pending_switch)  # a restore may have been interrupted
+    switch_files.complete_switch(key.item, key.pending_switch)  # a restore may have been interrupted
     old_path = key.get_predecessor_path(key.pending_switch.old_key_id)
     facts = read_facts(old_path, key.item["passphrase"])
     if facts is not None:

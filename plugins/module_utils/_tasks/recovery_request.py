@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -142,7 +142,7 @@ def _build_unsigned_request(params: protocol.Options, host: str, certificate: by
         raise OptionError(f"{error}, because it is shown to the agents") from error
 
     now = times.now()
-    lifetime = times.parse_duration(params["expires_in"], "expires_in")
+    lifetime = periods.parse_duration(params["expires_in"], "expires_in")
     return RecoveryRequest(
         nonce="",
         key_ids=key_ids,

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
@@ -118,7 +118,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
             signed = {}
             if not task.check_mode:
                 for index, builder in builders.items():
-                    signed[index] = certificate_signature.sign(builder, key)
+                    signed[index] = certificate_signing.sign(builder, key)
 
             has_new_crl = False
             if writes_records:  # 2

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DeclaredUsageOnlyRefused,
     EvidenceNotReadable,
@@ -46,29 +45,6 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
             f"{name}: only the task states that its usage is {usage}. Give a certificate for it that allows nothing "
             "else, or vouch for it with accept_declared_usage: true"
         )
-
-
-def find_explicit_usage(evidence: Evidence) -> str | None:
-    """Return the signing usage that a key's attributes, a certificate, a CSR or the task states; otherwise None.
-
-    A missing key usage, or a key marked for all uses, does not show that the key signs, although it prevents archiving.
-    The task is ignored if the key, an earlier archiving or a certificate contradicts it.
-    """
-    facts = evidence.facts
-    if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
-        return facts.bound_usage
-
-    bits: set[str] = set()
-    for certificate in evidence.own_certificates:
-        bits.update(certificate.key_usage or ())
-    for usage in ("certificate_signing", "signature"):
-        if bits.intersection(USAGE_BITS[usage]):
-            return usage
-
-    is_contradicted = facts.bound_usage in _algorithms.NONSIGNING or evidence.receipt_usage is not None or bool(bits)
-    if evidence.declared_usage in _algorithms.SIGNING and not is_contradicted:
-        return evidence.declared_usage
-    return None
 
 
 def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:

@@ -12,7 +12,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
 
 Warn = Callable[[str], None]
@@ -45,7 +45,7 @@ def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
         name: The option's full name, for messages.
         option_name: Its last component, which determines whether an empty value or the unit ``m`` is accepted.
     """
-    remedy = f"specify a number followed by {times.UNITS}, like 24h or 30d"
+    remedy = f"specify a number followed by {periods.UNITS}, like 24h or 30d"
     if not text.strip():
         if option_name == "keep":
             return ""

@@ -20,7 +20,8 @@ from dataclasses import dataclass, field
 from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (

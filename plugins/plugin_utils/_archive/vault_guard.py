@@ -19,8 +19,8 @@ from collections.abc import Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
     MATCH_VAULT,
     MatchRequest,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
@@ -50,7 +50,7 @@ def find_past_retention(
             for certificate in revision.certificates:
                 expiry_times.append(read_not_after(certificate))
         period_start = max(expiry_times, default=times.parse(latest.created))
-        period_end = times.add_period(period_start, rule.value)
+        period_end = periods.add_period(period_start, rule.value)
         if audit_time.now < period_end:
             continue
 

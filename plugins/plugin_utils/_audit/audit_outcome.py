@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
@@ -281,7 +281,7 @@ def _count_cryptoperiod_days(policy: Policy | None, usage: str | None, start: da
     rule = rules.get("originator_usage_period") or rules.get("recipient_usage_period")
     if not rule:
         return None
-    end = times.add_period(start, str(rule.value))
+    end = periods.add_period(start, str(rule.value))
     return (end - start).days
 
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -79,13 +79,13 @@ def read_settings(option: Mapping[str, Any], now: datetime.datetime) -> dict[str
 
         ahead = due_dates.DEFAULT_AHEAD
         period = values.get("ahead")
-        if period and not times.is_period(period):
+        if period and not periods.is_period(period):
             raise OptionError(
-                f"renewal: for {host}: ahead (keyops_rotate_ahead): specify a number followed by {times.UNITS}, for "
+                f"renewal: for {host}: ahead (keyops_rotate_ahead): specify a number followed by {periods.UNITS}, for "
                 "example 30d"
             )
         if period:
-            ahead = times.add_period(now, period) - now
+            ahead = periods.add_period(now, period) - now
         settings = RenewalSettings(ahead, values.get("has_issuer", False), values.get("ca_certificate", ""))
         settings_by_host[str(host)] = settings
     return settings_by_host

@@ -12,7 +12,7 @@ from __future__ import annotations
 import datetime
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=30)
@@ -44,10 +44,10 @@ def compute_overdue_time(
 def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:
     """Convert the option ``ahead``, such as ``30d`` or ``2mo``, to a duration; raise OptionError if it is invalid."""
     check_period("ahead", period)
-    return times.add_period(now, period) - now
+    return periods.add_period(now, period) - now
 
 
 def check_period(option: str, period: str) -> None:
     """Raise OptionError unless the option's value is a period."""
-    if not times.is_period(period):
-        raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
+    if not periods.is_period(period):
+        raise OptionError(f"{option}: specify a number followed by {periods.UNITS}, for example 30d or 2y")

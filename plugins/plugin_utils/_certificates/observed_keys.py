@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
     VaultReadOnly,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
@@ -202,7 +202,7 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(members: Mapping[str, Any]) -> ObservedKey:
     canonical.check_fields(members, _KEY_FIELDS, "a key")
-    if not times.is_period(members["ahead"]):
+    if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
     return ObservedKey(certificate, members["ahead"], members["has_services"], members["is_pending"])

@@ -13,7 +13,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     RotationPaths,
     build_base_path,
@@ -122,7 +122,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     key_id = old.get("key_id") or ""
     if key_id and key_id[:16] in old["key"]:
         return rotation_files.list_old_public_files(files, key_id)
-    public = rotation_files.list_public_file_options(files)
+    public = switch_files.list_public_file_options(files)
     if old["key"].endswith(".next"):
         return [rotation_files.build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
     paths = [rotation_files.get_path(files, option) for option in public]

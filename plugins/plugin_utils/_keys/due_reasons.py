@@ -10,7 +10,7 @@ import datetime
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
@@ -52,7 +52,7 @@ def find_key_reasons(
     rule = criteria.policy.get_rules(host.usage).get("originator_usage_period")
     if not rule:
         return
-    end = times.add_period(generated, rule.value)
+    end = periods.add_period(generated, rule.value)
     if due_dates.compute_due_time(generated, end, criteria.ahead) <= criteria.now:
         is_overdue = due_dates.compute_overdue_time(generated, end, criteria.ahead) <= criteria.now
         yield Reason(f"its usage period ({rule.value}, {rule.source}) ends at {times.format_time(end)}", is_overdue)

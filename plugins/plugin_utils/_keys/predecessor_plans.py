@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     InspectionRow,
     KeyItem,
@@ -67,7 +67,7 @@ def _has_retention_expired(old: PredecessorRow, row: InspectionRow, records: Key
     decryption (``recipient_usage_period``) has elapsed since its generation.
     """
     if criteria.keep and old["replaced"]:
-        keep_until = times.add_period(times.parse(old["replaced"]), criteria.keep)
+        keep_until = periods.add_period(times.parse(old["replaced"]), criteria.keep)
         if keep_until <= criteria.now:
             return True
 
@@ -77,4 +77,4 @@ def _has_retention_expired(old: PredecessorRow, row: InspectionRow, records: Key
     generation_time = records.generation_times.get(old["key_id"])
     if not rule or not generation_time:
         return False
-    return times.add_period(generation_time, rule.value) <= criteria.now
+    return periods.add_period(generation_time, rule.value) <= criteria.now

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import (
     ANY_EXTENDED_KEY_USAGE,
     EXTENDED_KEY_USAGES,
@@ -225,7 +225,7 @@ def evaluate_cryptoperiod(policy: Policy, usage: str | None, generated: datetime
         if not rule or generated is None:
             continue
 
-        period_end = times.add_period(generated, rule.value)
+        period_end = periods.add_period(generated, rule.value)
         if now >= period_end:
             start_date = generated.date().isoformat()
             end_date = period_end.date().isoformat()
@@ -281,7 +281,7 @@ def _evaluate_validity(
         return []
 
     # The validity period includes both notBefore and notAfter (RFC 5280 section 4.1.2.5).
-    latest_not_after = times.add_period(not_before, rule.value) - timedelta(seconds=1)
+    latest_not_after = periods.add_period(not_before, rule.value) - timedelta(seconds=1)
     if not_after <= latest_not_after:
         return []
 

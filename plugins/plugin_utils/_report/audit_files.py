@@ -21,7 +21,7 @@ from typing import Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead

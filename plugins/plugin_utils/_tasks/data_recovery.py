@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult

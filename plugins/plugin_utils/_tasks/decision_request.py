@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -58,7 +58,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     try:
         certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())
-        lifetime = times.parse_duration(params["expires_in"], "expires_in")
+        lifetime = periods.parse_duration(params["expires_in"], "expires_in")
         expires = times.format_time(times.now() + lifetime)
         decision = decision_statement.build(purpose, targets, params["reason"], expires, certificate)
     except FormatError as error:

@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
@@ -209,7 +209,7 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Audit
         policy = policy_loading.load_policy(task.policy)
 
     now = times.now()
-    warning_period = times.parse_duration(params["expiring_within"], "expiring_within")
+    warning_period = periods.parse_duration(params["expiring_within"], "expiring_within")
     return all_findings.AuditSettings(
         policy=policy,
         audit_time=AuditTime(now, warning_period),

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageConflictRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lifecycle_log_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 
 
 @pytest.mark.parametrize("text", ["1950-01-01T00:00:00Z", "2024-02-29T23:59:59Z", "9999-12-31T23:59:59Z"])
@@ -42,4 +42,4 @@ def test_refuses_every_other_form(text):
     ],
 )
 def test_a_period_ends_by_the_calendar(start, period, end):
-    assert times.format_time(times.add_period(times.parse(start), period)) == end
+    assert times.format_time(periods.add_period(times.parse(start), period)) == end

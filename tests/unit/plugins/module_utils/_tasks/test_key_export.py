@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
     export_profiles,
     pkcs12_mac,
-    pkcs12_open,
+    pkcs12_summary,
     pkcs12_write,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_options
@@ -465,7 +465,7 @@ def test_what_is_read_is_never_overwritten(host, which):
 
 def test_names_that_are_alike_are_distinguished(host):
     host.run(host.item("new", "old"))
-    opened = pkcs12_open.read((host.out / "a.p12").read_bytes(), PASSWORD)
+    opened = pkcs12_summary.read((host.out / "a.p12").read_bytes(), PASSWORD)
     assert {key.friendly_name for key in opened.keys} == {f"Alice {host.key_id(name)[:8]}" for name in ("new", "old")}
     item = host.item("new", "old", dest="b.p12")
     for key in item["keys"]:
@@ -478,13 +478,13 @@ def test_damaged_files_are_errors_of_ours_and_cost_little(host):
     """Every byte that is cut or flipped: a wrong password, or no readable file, and never anything else."""
     host.run(host.item("new"))
     data = (host.out / "a.p12").read_bytes()
-    assert pkcs12_open.read(data, PASSWORD).profile == "modern"
+    assert pkcs12_summary.read(data, PASSWORD).profile == "modern"
     for place in range(0, len(data), 9):
         flipped = bytearray(data)
         flipped[place] ^= 0x55
         for damaged in (bytes(flipped), data[:place]):
             with pytest.raises((_errors.WrongPassphrase, _errors.KeyUnreadable)):
-                pkcs12_open.read(damaged, PASSWORD)
+                pkcs12_summary.read(damaged, PASSWORD)
 
 
 def test_work_without_measure_is_not_done(host):
@@ -526,11 +526,11 @@ def test_an_old_file_is_read_by_every_library(host, options):
     path = host.out / "old.p12"
     pair = ("-inkey", host.folder / "new.key", "-in", host.folder / "new.pem", "-name", "Alice")
     openssl("pkcs12", "-export", *options, *pair, "-passout", f"pass:{PASSWORD}", "-out", path)
-    opened = pkcs12_open.read(path.read_bytes(), PASSWORD)
+    opened = pkcs12_summary.read(path.read_bytes(), PASSWORD)
     assert [key.key_id for key in opened.keys] == [host.key_id("new")]
     assert (opened.keys[0].certificate is not None, opened.chain, opened.profile) == (True, (), "other")
     with pytest.raises(_errors.WrongPassphrase):
-        pkcs12_open.read(path.read_bytes(), "wrong")
+        pkcs12_summary.read(path.read_bytes(), "wrong")
 
 
 def test_a_windows_provider_is_named_on_each_key_and_compared(host):

@@ -25,14 +25,14 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 import importlib
 errors = importlib.import_module(base + "_errors")
-card, uri = (importlib.import_module(base + "_tokens." + name) for name in ("card", "uri"))
+card_logins, uri = (importlib.import_module(base + "_tokens." + name) for name in ("card_logins", "uri"))
 dsse = importlib.import_module(base + "_formats.dsse")
 asked = json.load(sys.stdin)
 decode, encode = base64.b64decode, lambda data: base64.b64encode(data).decode()
 told = {}
 try:
-    wanted = [card.RequestedKey(name, uri.parse(text), pin) for name, text, pin in asked["keys"]]
-    with card.opened(wanted) as keys:
+    wanted = [card_logins.RequestedKey(name, uri.parse(text), pin) for name, text, pin in asked["keys"]]
+    with card_logins.opened(wanted) as keys:
         for (name, dummy, dummy), key in zip(asked["keys"], keys):
             what = asked["what"]
             if what == "public":

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
@@ -245,7 +245,7 @@ def test_who_asks_does_not_approve_and_in_time(archive, monkeypatch):
         archive.approve("0" * 64, first)
     decision_id = archive.ask("destroy", expires_in="1h")
     archive.approve(decision_id, *archive.scene.agents)
-    later = times.now() + times.parse_duration("2h", "x")
+    later = times.now() + periods.parse_duration("2h", "x")
     monkeypatch.setattr(times, "now", lambda: later)
     with pytest.raises(RequestExpired):
         archive.destroy(decision_id)

@@ -505,9 +505,9 @@ def test_a_request_of_another_host_or_time_opens_nothing(case: Case, monkeypatch
     elsewhere = case.scene.machine("elsewhere")
     with pytest.raises(StateError):
         elsewhere.run("data_recovery", request_id=request_id, **case.options())
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 
-    later = times.now() + times.parse_duration("2h", "")
+    later = times.now() + periods.parse_duration("2h", "")
     monkeypatch.setattr(times, "now", lambda: later)
     with pytest.raises(RequestExpired):
         case.recover(request_id)

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -187,7 +187,7 @@ def test_a_request_ends(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> 
     scene.archive(host)
     lose(host)
     request_id = scene.ask(host, [key_id], expires_in="30m")
-    later = times.now() + times.parse_duration("31m", "test")
+    later = times.now() + periods.parse_duration("31m", "test")
     monkeypatch.setattr(times, "now", lambda: later)
     with pytest.raises(RequestExpired):
         scene.agents[0].approve(scene.vault_path, request_id, "mail1")

@@ -13,7 +13,7 @@ import story
 from changing_office import Office, prove
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecordMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
@@ -64,7 +64,7 @@ def test_a_forged_revision_makes_nobody_s_share_go(tmp_path):
 
 def make_decision(office, targets):
     """A decision of a requester who names what it likes."""
-    expires = times.format_time(times.now() + times.parse_duration("1h", "x"))
+    expires = times.format_time(times.now() + periods.parse_duration("1h", "x"))
     certificate = story.openssl("x509", "-in", office.scene.folder / "office.pem", "-outform", "DER")
     made = decision_statement.build("protect", targets, "a test", expires, certificate)
     key = read_private_key(str(office.scene.folder / "office.key"), None, "x")
