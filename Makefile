@@ -18,10 +18,11 @@ no_hang := -o faulthandler_timeout=2400 -o faulthandler_exit_on_timeout=true
 slowest := --durations=25
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
-with_leak_hunt := static unit-host ansible-lint docs
-# The longest first.
-side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm simulate story
-at_once := $(MAKE) --output-sync=target -o setup -o agent -o newest-environment
+# Together, these take about as long as it does, so that neither core idles.
+with_leak_hunt := static unit-host ansible-lint
+# The longest first. The last two never wait, and use what the last tests leave of the cores.
+side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm simulate story sanity docs
+at_once := $(MAKE) --output-sync=target -o collection -o setup -o agent -o newest-environment
 # Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
 needs := tests/tools/needs
 fleet := root debootstrap iproute2 openssh-client
@@ -156,8 +157,12 @@ lint: setup ## Run every static check; pylint, too, which finds little that ruff
 	@$(run) tests/tools/lint
 
 .PHONY: static
-static: setup ## Run the static checks other than ansible-lint and pylint
-	@$(run) tests/tools/stage static tests/tools/lint --but ansible-lint --but pylint
+static: setup ## Run the static checks other than ansible-lint, sanity and pylint
+	@$(run) tests/tools/stage static tests/tools/lint --but ansible-lint --but sanity --but pylint
+
+.PHONY: sanity
+sanity: setup ## Run ansible-test sanity, without pylint
+	@$(run) tests/tools/stage sanity tests/tools/lint sanity
 
 .PHONY: ansible-lint
 ansible-lint: setup ## Run ansible-lint
