@@ -268,6 +268,11 @@ results:
         - M(keyops.lifecycle.key_archive) requires files with one key.
       type: int
       returned: always
+    embedded:
+      description: Whether O(search) found the key as a PEM block within other text, such as a configuration file.
+      type: bool
+      returned: always
+      version_added: 1.1.0
     exists:
       description: Whether there is anything at this reference.
       type: bool
@@ -297,6 +302,8 @@ results:
           be read.
         - For keys found by O(search), also V(putty), V(jks), V(jceks), V(openpgp) and V(ssh1). Keys in Java keystores
           are identified by their certificates.
+        - The search also returns V(age), V(age-embedded) for an age identity in a comment or in other text,
+          V(wireguard), and V(tss2) for a key that is bound to a TPM.
         - V(openpgp), V(ssh1), a V(pkcs12) file that no passphrase decrypts, and a keystore that cannot be read
           completely each yield a row without a key ID. RV(results[].error) then reports that the file was not opened.
       type: str

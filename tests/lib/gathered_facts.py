@@ -132,6 +132,7 @@ class Host:
             "key": path,
             "found": True,
             "part": None,
+            "embedded": False,
             "exists": True,
             "key_id": key_id_of(key),
             "algorithm": "ec-p256",

@@ -73,6 +73,7 @@ def _add_random_key(host: fake_facts.Host, number: int, rng: random.Random) -> N
             "key": path,
             "found": True,
             "part": None,
+            "embedded": False,
             "exists": True,
             "key_id": key_id,
             "usage": usage,

@@ -11,11 +11,11 @@ of the certificate.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.file_contents import is_only_pem_or_der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo, LocatedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -25,13 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_PEM_BLOCK = re.compile(
-    rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n-----END [A-Z0-9 ]+-----", re.MULTILINE
-)
-#: Comments, and the lines that ``openssl pkcs12`` and ``openssl x509 -text`` write before a PEM block.
-_ANNOTATION = re.compile(rb"[\s#]|$|(?:Bag|Key) Attributes|subject=|issuer=|Certificate:")
 _FILE_EXTENSIONS = (".pem", ".crt", ".cer")
-_UTF8_BOM = b"\xef\xbb\xbf"
 
 
 @dataclass(frozen=True)
@@ -49,20 +43,6 @@ class CertificateFile:
         not_before = description["not_before"] or ""
         not_after = description["not_after"] or ""
         return not_before <= times.format_time(times.now()) <= not_after
-
-
-def is_only_pem_or_der(content: bytes) -> bool:
-    """Return whether a file contains only DER, or only PEM blocks and comments.
-
-    A configuration file with embedded PEM does not qualify, because it must not be replaced.
-    """
-    if content[:1] == b"\x30" and not pem.looks_like_pem(content):
-        return True
-
-    other_text, block_count = _PEM_BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))
-    if block_count == 0 or b"-----BEGIN " in other_text:
-        return False
-    return all(_ANNOTATION.match(line) for line in other_text.splitlines())
 
 
 def is_usable_as_option(path: str) -> bool:

@@ -20,9 +20,16 @@ import base64
 import binascii
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import keystores
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import (
+    age_identities,
+    keystores,
+    tpm_keys,
+    wireguard_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
+    MAX_KEYS_PER_FILE,
     Contents,
     FoundKey,
     build_unread_key,
@@ -36,12 +43,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_
 
 #: A file counts as text if this many leading bytes contain no NUL.
 TEXT_SIZE = 512
-#: Limits per file.
-_MAX_KEYS = 500
+#: The limit per file.
 _MAX_UNREADABLE_KEYS = 16
 
 _SSH1_MAGIC = b"SSH PRIVATE KEY FILE FORMAT 1.1\n\0"
 _BEGIN = b"-----BEGIN "
+_AGE = b"AGE-"
 _UTF_16_BOMS = (b"\xff\xfe", b"\xfe\xff")
 #: ``_BEGIN`` in UTF-16 of either byte order, for files without a byte order mark.
 _BEGIN_UTF_16 = _BEGIN.decode("ascii").encode("utf-16-le")[:-1]
@@ -68,6 +75,26 @@ _MAGIC_PREFIXES = (b"\x30", putty.MAGIC, _SSH1_MAGIC, *_UTF_16_BOMS, *keystore.C
 
 #: The start of the body of a real PEM block: optional headers, then Base64.
 _REAL_BODY = re.compile(rb"\s+(?:[ \t]*[A-Za-z][A-Za-z-]{0,40}:[^\n]{0,200}\n){0,8}\s{0,200}[A-Za-z0-9+/]{16}")
+_PEM_BLOCK = re.compile(
+    rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n-----END [A-Z0-9 ]+-----", re.MULTILINE
+)
+#: Comments, and the lines that ``openssl pkcs12`` and ``openssl x509 -text`` write before a PEM block.
+_ANNOTATION = re.compile(rb"[\s#]|$|(?:Bag|Key) Attributes|subject=|issuer=|Certificate:")
+_UTF8_BOM = b"\xef\xbb\xbf"
+
+
+def is_only_pem_or_der(content: bytes) -> bool:
+    """Return whether a file contains only DER, or only PEM blocks and comments.
+
+    A configuration file with embedded PEM does not qualify, because it must not be replaced.
+    """
+    if content[:1] == b"\x30" and not pem.looks_like_pem(content):
+        return True
+
+    other_text, block_count = _PEM_BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))
+    if block_count == 0 or b"-----BEGIN " in other_text:
+        return False
+    return all(_ANNOTATION.match(line) for line in other_text.splitlines())
 
 
 def is_candidate(head: bytes) -> bool:
@@ -84,11 +111,13 @@ def is_candidate(head: bytes) -> bool:
     if len(head) == HEAD_SIZE:  # a longer text file may have a PEM block further on
         return True
     # Searching for one byte is many times faster than searching for a string, and most files do not have the byte.
-    return (b"G" in head and _BEGIN in head) or (b"J" in head and _BEGIN_BASE64 in head)
+    if b"G" in head and (_BEGIN in head or _AGE in head):
+        return True
+    return (b"J" in head and _BEGIN_BASE64 in head) or (b"=" in head and wireguard_keys.is_candidate(head))
 
 
-def read(data: bytes) -> Contents:
-    """Return the private keys, certificates and CSRs in a file's content."""
+def read(data: bytes, path: str = "") -> Contents:
+    """Return the private keys, certificates and CSRs in a file's content. Only a bare WireGuard key needs a path."""
     if data.startswith(_UTF_16_BOMS) or _BEGIN_UTF_16 in data:
         data = data.replace(b"\0", b"")
     has_pem = _BEGIN in data
@@ -96,6 +125,11 @@ def read(data: bytes) -> Contents:
     is_binary = data[:1] == b"\x30" or data[:4] in keystore.CONTAINERS
 
     all_keys = list(_find_keys(data, has_pem, has_base64_pem))
+    if all_keys and (has_pem or has_base64_pem) and not is_only_pem_or_der(data):
+        all_keys = [replace(key, is_embedded=True) for key in all_keys]
+    if _AGE in data:
+        all_keys += age_identities.find(data)
+    all_keys += wireguard_keys.find(data, path)
     keys, limit_messages = _limit_keys(all_keys)
 
     certificates = []
@@ -147,7 +181,7 @@ def _limit_keys(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, 
             if unreadable_count > _MAX_UNREADABLE_KEYS:
                 continue
         kept.append(key)
-    kept = kept[:_MAX_KEYS]
+    kept = kept[:MAX_KEYS_PER_FILE]
 
     omitted = len(keys) - len(kept)
     if omitted:
@@ -171,6 +205,8 @@ def _read_pem_key(block: pem.RawBlock) -> FoundKey:
     """Describe the private key in a PEM block by its format and public key, or by the reason why it is unreadable."""
     if not block.is_complete:
         return FoundKey(None, None, error=KeyUnreadable("not a readable private key: a PEM block is truncated"))
+    if block.label == "TSS2 PRIVATE KEY":
+        return tpm_keys.read(block)
     label_suffix = block.label.encode("ascii") + b"-----\n"
     return read_key(b"-----BEGIN " + label_suffix + block.body.strip() + b"\n-----END " + label_suffix)
 

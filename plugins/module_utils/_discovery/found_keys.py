@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 
 #: In bytes. An RSA-16384 public key has about 2,100.
 MAX_PUBLIC_KEY_BYTES = 16 * 1024
+MAX_KEYS_PER_FILE = 500
 
 _UNREAD_MESSAGES = {
     "openpgp": "an OpenPGP private key; it is not parsed",
@@ -33,12 +34,13 @@ class FoundKey:
     """One private key in a file, or a key container that could not be decrypted or parsed.
 
     Attributes:
-        container: A value of ``KeyFacts.container``, or ``pkcs12``, ``putty``, ``jks``, ``jceks``, ``openpgp`` or
-            ``ssh1``.
+        container: A value of ``KeyFacts.container``, or ``pkcs12``, ``putty``, ``jks``, ``jceks``, ``openpgp``,
+            ``ssh1``, ``age-embedded``, ``wireguard`` or ``tss2``.
         encrypted: Whether the key is encrypted, or None if that is unknown.
         facts: The key's public facts, or None if they cannot be read.
         error: The reason why the facts cannot be read, or None.
         encrypted_data: The encrypted data on which passphrases can be tried (key_decryption.py), or no bytes.
+        is_embedded: Whether the key is a PEM block within other text.
     """
 
     container: str | None
@@ -46,6 +48,7 @@ class FoundKey:
     facts: KeyFacts | None = None
     error: KeyopsError | None = None
     encrypted_data: bytes = field(default=b"", repr=False)
+    is_embedded: bool = False
 
 
 @dataclass(frozen=True)

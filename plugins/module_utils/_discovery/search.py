@@ -280,7 +280,7 @@ class _Search:
         if name.startswith(_AUTHORIZED_KEYS):
             self._record_entries(file_info, file.status, file.content)
 
-        contents = file_contents.read(file.content)
+        contents = file_contents.read(file.content, file.path)
         problems = self._record_contents(file_info, contents)
         for text in problems:
             self._problems.add(f"{untrusted_files.format_path(file.path)}: not looked at, {text}")

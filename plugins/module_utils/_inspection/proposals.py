@@ -18,25 +18,38 @@ from dataclasses import dataclass, field
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import (
+    certificate_choice,
+    file_contents,
+    key_managers,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
     Inventory,
     LocatedCertificate,
     LocatedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, WrongPassphrase
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ArchiveRefusal,
+    KeyopsError,
+    OptionError,
+    WrongPassphrase,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, proposed_usage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    AGE,
+    AGE_EMBEDDED,
+    TSS2,
+    WIREGUARD,
     CertificatePaths,
     ProposalRow,
     ProposedItem,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
 _CONVERSION_REMEDY = "convert it with keytool -importkeystore -deststoretype PKCS12"
@@ -44,7 +57,11 @@ _UNSUPPORTED = {
     "jks": f"JKS keystores are unsupported; {_CONVERSION_REMEDY}",
     "jceks": f"JCEKS keystores are unsupported; {_CONVERSION_REMEDY}",
     "openpgp": "OpenPGP keys are unsupported; leave it to GnuPG",
+    WIREGUARD: "WireGuard authenticates with this key, so it is never archived; leave it out",
+    TSS2: "it is bound to a TPM, and cannot be archived or managed as a file; leave it out",
+    AGE_EMBEDDED: "this age identity is in a comment or other text; move it to a line of an identity file",
 }
+_UNUSABLE_PATH = "its path contains $ or characters that are not printable; rename it"
 _SSH_CONTAINERS = ("openssh", "putty", "ssh1")
 #: The suffix that key rotation gives to the next key and to previous keys.
 _ROTATION_SUFFIX = re.compile(r"\.(?:next|[0-9a-f]{16})$")
@@ -101,11 +118,17 @@ def propose(
     """
     host = _build_host_context(inventory, state_dir, problems)
     proposals = []
+    age_files: dict[str, list[LocatedKey]] = {
+        found.file_info.path: [] for found in inventory.keys if found.key.container == AGE
+    }
     for found in inventory.keys:
-        if found.key.facts:
+        if found.file_info.path in age_files:
+            age_files[found.file_info.path].append(found)
+        elif found.key.facts:
             proposals.append(_build_proposal(found, evidence.get(found.key.facts.key_id), host))
         elif found.file_info.path not in host.partly_decrypted:
             proposals.append(_build_proposal(found, None, host))
+    proposals += [_propose_age_file(identities, evidence, host) for identities in age_files.values()]
 
     _remove_shared_chains(proposals)
     return [_build_row(proposal) for proposal in proposals]
@@ -187,6 +210,48 @@ def _build_proposal(found: LocatedKey, evidence: Evidence | None, host: _HostCon
     return proposal
 
 
+def _propose_age_file(
+    identities: Sequence[LocatedKey], evidence: Mapping[str, Evidence], host: _HostContext
+) -> _Proposal:
+    """Suggest one item for all identities of an age identity file."""
+    first = identities[0]
+    path = first.file_info.path
+    proposal = _Proposal({"key": untrusted_files.format_path(path), "usage": "key_agreement", "format": "age"})
+    _add_file_options(proposal, first, "x25519")
+    proposal.warnings += key_file_warnings.list_warnings(first.file_info.mode, has_mode_option="mode" in proposal.item)
+    proposal.notes.append("provision archives its identities, which requires keyops_vault and keyops_recovery_groups")
+
+    manager = _explain_managed_elsewhere(first, None, host)
+    if manager:
+        proposal.obstacles.append(manager)
+    if not certificate_choice.is_usable_as_option(path):
+        proposal.obstacles.append(_UNUSABLE_PATH)
+    for number, found in enumerate(identities, 1):
+        obstacle = _explain_age_obstacle(found, evidence, host)
+        if obstacle:
+            proposal.obstacles.append(f"identity {number}: {obstacle}")
+    return proposal
+
+
+def _explain_age_obstacle(found: LocatedKey, evidence: Mapping[str, Evidence], host: _HostContext) -> str | None:
+    """Return why an identity prevents the adoption of its file, or None."""
+    facts = found.key.facts
+    if facts is None:
+        return f"{found.key.error}; move it to another file"
+    if found.key.container != AGE:
+        return "it is in a comment, and would not be archived; uncomment it, or move it to another file"
+
+    copies = [path for path in host.key_paths[facts.key_id] if path != found.file_info.path]
+    if copies:
+        return f"it is also in {_join_truncated(copies)}; keep it in one file, and remove only its line from the others"
+    try:
+        if facts.key_id in evidence:
+            eligibility.check_archivable(evidence[facts.key_id])
+    except ArchiveRefusal as refusal:
+        return str(refusal)
+    return None
+
+
 def _warn_of_switch(
     proposal: _Proposal, found: LocatedKey, evidence: Evidence, chosen: CertificateFile | None, problems: list[str]
 ) -> None:
@@ -248,7 +313,7 @@ def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
         hint = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
         return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{hint}"
     if not certificate_choice.is_usable_as_option(found.file_info.path):
-        return "its path contains $ or characters that are not printable; rename it"
+        return _UNUSABLE_PATH
     if found.key.facts is None and not found.key.encrypted:
         return f"it cannot be read ({found.key.error}); repair it. It may be the only copy of a key"
     return None
@@ -261,7 +326,7 @@ def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
     """
     try:
         content = key_files.read_content(found.file_info.path)
-        if found.key.container != "pkcs12" and not certificate_choice.is_only_pem_or_der(content):
+        if found.key.container != "pkcs12" and not file_contents.is_only_pem_or_der(content):
             return "the key is embedded in other text, which a rotation would replace; move it to a file of its own"
 
         # A key that the search could not decrypt within its limits is never given to a reader without limits.

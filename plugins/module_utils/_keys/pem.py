@@ -188,6 +188,8 @@ def read_private_key_block(data: bytes) -> PrivateKeyBlock:
         raise FormatError(f"the file holds no private key, only {labels}")
 
     key = keys[0]
+    if key.label == "TSS2 PRIVATE KEY":
+        raise FormatError("it is bound to a TPM, and cannot be archived or managed as a file; remove its item")
     others = tuple(block.label for block in blocks if block.label != key.label)
     text = write(key.label, key.content, key.headers)
     return PrivateKeyBlock(key.label, text, b"ENCRYPTED" in key.headers, key.content, others)

@@ -44,6 +44,10 @@ _TEXT_CAUSES = (
         "it is a GnuPG file; list its keys with gpgsm --list-secret-keys, and export each with gpgsm -o FILE.p12 "
         "--export-secret-key-p12 ADDRESS",
     ),
+    (
+        rb"(?i)private-?key[ \t]*=[ \t]*[A-Z0-9+/]{43}=|\A[A-Z0-9+/]{43}=\s*\Z",
+        "it has the form of a WireGuard key, which authenticates and is never archived or managed; remove its item",
+    ),
     (rb"\A\s*MII[A-Za-z0-9+/]{3}IBAz", "it is a PKCS#12 file in base64; decode it first, with base64 -d"),
     (
         rb"\A\s*(?:~|\.{0,2}/)[^\n]{0,4000}\s*\Z",

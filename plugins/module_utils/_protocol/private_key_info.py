@@ -19,6 +19,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descrip
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
+#: Values of ``container``. AGE_EMBEDDED is an age identity in a comment, or in a file that is not an identity file.
+AGE = "age"
+AGE_EMBEDDED = "age-embedded"
+WIREGUARD = "wireguard"
+TSS2 = "tss2"
+#: The containers that are part of another program's configuration. Their files are never changed or removed.
+IN_CONFIGURATION = (AGE_EMBEDDED, WIREGUARD)
+
 
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
@@ -130,6 +138,7 @@ class Row(Eligibility):
     found: bool
     #: The key's position in a file with several keys.
     part: int | None
+    embedded: bool
     exists: bool
     key_id: str | None
     algorithm: str | None
@@ -241,6 +250,7 @@ class ProposedRequest(TypedDict, total=False):
 
 class _ProposedItemOptional(CertificatePaths, total=False):
     usage: str
+    format: str
     algorithm: str
     mode: str
     owner: str

@@ -27,7 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal, KeyopsError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    ArchiveRefusal,
+    KeyopsError,
+    KeyUnreadable,
+    NotWrappable,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -73,6 +78,7 @@ class _InspectedKey:
         error: The reason why something cannot be read, or None.
         found_by_search: Whether the search found the key, and the option ``keys`` does not name it.
         part: The key's position in a file with several keys, or None.
+        is_embedded: Whether the search found the key as a PEM block within other text.
         on_token: The key's state on its token, or None for a key in a file.
     """
 
@@ -87,6 +93,7 @@ class _InspectedKey:
     found_by_search: bool = False
     part: int | None = None
     on_token: inspected_tokens.KeyOnToken | None = None
+    is_embedded: bool = False
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -373,6 +380,7 @@ def _list_searched_keys(
             error=found.key.error,
             found_by_search=True,
             part=found.part,
+            is_embedded=found.key.is_embedded,
         )
         if key.facts is None and path in kept_facts:  # decrypted with the passphrase of the key to which it belongs
             key = replace(key, facts=kept_facts[path], error=None)
@@ -398,6 +406,7 @@ def _build_key_row(
         "key": untrusted_files.format_path(key.item["key"]),
         "found": key.found_by_search,
         "part": key.part,
+        "embedded": key.is_embedded,
         "exists": _key_exists(key),
         "key_id": None,
         "algorithm": None,
@@ -463,6 +472,8 @@ def _evaluate_eligibility(key: _InspectedKey, evidence: Evidence | None) -> prot
     """Return whether the key can be archived, and the reason if not. After a read error, no reason is given."""
     if evidence is None or key.error:
         return {"archivable": False, "refusal": None}
+    if key.container == protocol.TSS2:
+        return {"archivable": False, "refusal": _build_error_row(NotWrappable("it is bound to a TPM"))}
     try:
         eligibility.check_archivable(evidence)
     except ArchiveRefusal as refusal:

@@ -12,6 +12,7 @@ An item that cannot be fixed gets an error in its result row; the other items ar
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import file_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileMissing,
     KeyopsError,
@@ -24,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_permissions as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -76,6 +78,9 @@ def _describe_permissions(file: safe_files.ExistingFile) -> protocol.Permissions
 
 def _check_key(file: safe_files.ExistingFile, key_id: str | None) -> None:
     """Raise KeyUnreadable unless the file holds the private key with this ID, or any private key if the ID is None."""
+    for found in file_contents.read(file.content).keys:
+        if found.container in (AGE, TSS2) and (key_id is None or (found.facts and found.facts.key_id == key_id)):
+            return
     try:
         actual_id = key_file.read_facts(file.content, None).key_id
     except WrongPassphrase:

@@ -18,6 +18,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
@@ -239,7 +240,7 @@ def _describe_key(
         algorithm=key.algorithm,
         usage="dual" if usage.is_dual else usage.name,
         usage_from=", ".join(usage.stated) or None,
-        protection="token" if key.on_token else "file",
+        protection=key.protection,
         container=key.container,
         encrypted=key.encrypted,
         mode=mode,
@@ -379,6 +380,8 @@ def _list_repairs(
     repairs: dict[tuple[str, str], protocol.Repair] = {}
     for key, usage in zip(all_keys, evaluation.usages):
         if (key.host, key.location) not in affected or key.mode is None or not key.path.startswith("/"):
+            continue
+        if key.container in IN_CONFIGURATION:  # its service may read it as another user
             continue
         rules = policy.get_rules(usage.name) if policy else {}
         changes = _plan_permission_changes(key, key.mode, rules)

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     ObservedCertificate,
@@ -109,7 +110,7 @@ def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterab
     yield "keyops_keys", key.declared.get("usage")
     if key.receipt:
         yield "the host's receipt", key.receipt.usage
-    if key.algorithm:
+    if key.algorithm and key.container != WIREGUARD:  # WireGuard authenticates by key agreement
         yield "its type", _algorithms.find_only_usage(key.algorithm)
     if vault and key.key_id in vault.records:
         yield "the archive record", vault.records[key.key_id][-1].usage

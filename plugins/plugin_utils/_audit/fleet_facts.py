@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import TSS2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
@@ -183,6 +184,11 @@ class ObservedKey:
     def on_token(self) -> bool:
         """Whether the key is stored on a PKCS#11 token."""
         return self.location.startswith("pkcs11:")
+
+    @property
+    def protection(self) -> str:
+        """``token`` for a key on a token or bound to a TPM, and otherwise ``file``."""
+        return "token" if self.on_token or self.container == TSS2 else "file"
 
 
 @dataclass(frozen=True, slots=True)

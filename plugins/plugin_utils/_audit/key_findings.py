@@ -18,7 +18,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import EXPORT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    AGE,
+    AGE_EMBEDDED,
+    EXPORT,
+    IN_CONFIGURATION,
+    TSS2,
+    WIREGUARD,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
@@ -59,6 +66,26 @@ _DECLARE_AND_ARCHIVE = (
     "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "
     "without it."
 )
+#: By container, the remedy for a key that cannot be archived where it is.
+_ARCHIVE_UNSUPPORTED = {
+    AGE_EMBEDDED: "Move it to an identity file, declare that with format: age, and run the playbook provision.",
+    TSS2: "It is lost with its TPM. Encrypt its data to an archived key too, and accept this finding.",
+}
+_DECLARE_AGE_FILE = "Add it to keyops_keys with format: age, and run the playbook archive before it is lost."
+_AGE_UNREADABLE = (
+    "Repair it if it is damaged. Only X25519 identities can be archived: encrypt its data to one of those too, and "
+    "accept this finding."
+)
+#: By container, the remedy for a key without a key ID.
+_UNREADABLE = {
+    AGE: _AGE_UNREADABLE,
+    AGE_EMBEDDED: _AGE_UNREADABLE,
+    TSS2: "If the program that uses it still works, accept this finding.",
+}
+_RESTRICT_CONFIGURATION = (
+    "Restrict the file to root and its service; keyops_audit_fix does not change it. Replace the key unless every user "
+    "of this host is trusted with it."
+)
 
 #: The policy rules that have their own kind of finding. A violation of any other rule is KL023.
 _KIND_BY_RULE = {
@@ -70,8 +97,8 @@ _KIND_BY_RULE = {
     "recipient_usage_period": finding_kinds.CRYPTOPERIOD_OVER,
 }
 
-#: A key's usage, its algorithm, and whether it is on a token.
-_KeyType = tuple[str | None, str | None, bool]
+#: A key's usage, its algorithm, its protection and its container.
+_KeyType = tuple[str | None, str | None, str, str | None]
 #: A key's usage, and the key usage and extended key usage of its certificate.
 _CertificatePurposes = tuple[str | None, tuple[str, ...], tuple[str, ...]]
 
@@ -105,7 +132,8 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
     if key.key_id is None:
         if key.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
             detail = key.error or "its public key cannot be read without a passphrase"
-            yield _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
+            finding = _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
+            yield replace(finding, remedy=_UNREADABLE.get(key.container or "", ""))
         return
 
     if key.key_id not in context.signing_key_ids:
@@ -199,11 +227,16 @@ def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Itera
 
     if key.mode is not None and key.mode & _OPEN_TO_OTHERS and "maximum_mode" not in rules:
         declared_mode = read_declared_mode(key)
+        if key.container == WIREGUARD and key.group == "systemd-network":
+            declared_mode = 0o640  # systemd-networkd reads its keys through this group
         if declared_mode is None or key.mode & ~declared_mode:
             detail = f"its mode is {key.mode:04o}, owner {key.owner}:{key.group}"
             # The mode and owner are part of the fingerprint, so an acceptance lapses when they change.
             subject = f"{key.mode:04o} {key.owner}:{key.group}"
-            yield _build_finding(key, finding_kinds.READABLE_BY_OTHERS, detail, subject)
+            finding = _build_finding(key, finding_kinds.READABLE_BY_OTHERS, detail, subject)
+            if key.container in IN_CONFIGURATION:
+                finding = replace(finding, remedy=_RESTRICT_CONFIGURATION)
+            yield finding
 
     declared_owner = key.declared.get("owner")
     declared_group = key.declared.get("group")
@@ -280,6 +313,8 @@ def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) 
 
 def _needs_certificate(key: ObservedKey, vault: ObservedVault | None) -> bool:
     """Return whether a key is meant to have a certificate on its host."""
+    if key.container in (AGE, AGE_EMBEDDED, WIREGUARD, TSS2):
+        return False
     is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
     if is_ssh_key or key.on_token or key.kept_as or kept_files.is_predecessor(key, vault):
         return False
@@ -339,13 +374,15 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
     assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
     if assessed and assessed.key.is_destroyed:
         return _ARCHIVE_DESTROYED
+    if key.container in _ARCHIVE_UNSUPPORTED:
+        return _ARCHIVE_UNSUPPORTED[key.container]
     entry_ids = signing_register.list_covering_ids(str(key.key_id), fleet_keys.decode_public_key(key.public_key or ""))
     is_registered = context.vault is not None and not context.vault.registered.isdisjoint(entry_ids)
     has_signing_certificate = any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates)
     if key.refusal or is_registered or has_signing_certificate:
         return _ARCHIVE_REFUSED
     if not key.declared and not key.kept_as:
-        return _DECLARE_AND_ARCHIVE
+        return _DECLARE_AGE_FILE if key.container == AGE else _DECLARE_AND_ARCHIVE
     if key.kept_as and key.kept_as != EXPORT:
         return _ARCHIVE_ROTATED
     return ""
@@ -391,11 +428,12 @@ def _list_key_type_violations(
     key: ObservedKey, usage: Usage, context: KeyContext, policy: Policy
 ) -> tuple[Violation, ...]:
     """Return the policy violations of a key's algorithm, and of its storage in a file or on a token."""
-    key_type = (usage.name, key.algorithm, key.on_token)
+    key_type = (usage.name, key.algorithm, key.protection, key.container)
     if key_type not in context.violations_by_key_type:
-        protection = "token" if key.on_token else "file"
-        violations = list(policy_evaluation.evaluate_algorithm(policy, usage.name, key.algorithm))
-        violations += policy_evaluation.evaluate_protection(policy, usage.name, protection)
+        # No policy can allow X25519 for authentication, so the rule for its operation applies.
+        operation = "key_agreement" if key.container == WIREGUARD else usage.name
+        violations = list(policy_evaluation.evaluate_algorithm(policy, operation, key.algorithm))
+        violations += policy_evaluation.evaluate_protection(policy, usage.name, key.protection)
         context.violations_by_key_type[key_type] = tuple(violations)
     return context.violations_by_key_type[key_type]
 

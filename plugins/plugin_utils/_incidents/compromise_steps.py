@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import list_copies
@@ -49,23 +50,47 @@ def list_for_hosts(searches: Mapping[str, SearchResult], key_ids: set[str], only
     if in_use:
         yield offer(f"Fix what prevented the rotation of {', '.join(in_use)}, and run this again.", "repeat")
 
-    removable = list_copies(searches, key_ids - only_copies, is_declared=False)
+    whole_files = _select_whole_files(searches)
+    removable = list_copies(whole_files, key_ids - only_copies, is_declared=False)
     if removable:
-        remove = _offer_for_copies(f"Remove {', '.join(removable)}", "remove_file", searches, key_ids - only_copies)
+        remove = _offer_for_copies(f"Remove {', '.join(removable)}", "remove_file", whole_files, key_ids - only_copies)
         yield f"{remove}, or add it to keyops_keys, and run this again."
+
+    yield from _list_for_shared_files(searches, key_ids - only_copies)
 
     needed = list_copies(searches, only_copies, is_declared=False)
     if needed:
         decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", searches, only_copies)
         archive = offer("make it recoverable with the playbook archive", "run", playbook="archive")
+        is_whole = needed == list_copies(whole_files, only_copies, is_declared=False)
+        removal = "remove it" if is_whole else "delete only that key from its file"
         yield (
             f"Keep {', '.join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
-            f"this may be the only usable copy. {decrypt}, or {archive}. Then remove it, and run this again."
+            f"this may be the only usable copy. {decrypt}, or {archive}. Then {removal}, and run this again."
         )
 
     failed = [name for name, search in searches.items() if search.failure]
     if failed:
         yield offer(f"Fix the failure on {', '.join(failed)}, and run this again.", "repeat")
+
+
+def _select_whole_files(searches: Mapping[str, SearchResult]) -> dict[str, SearchResult]:
+    """Return the searches with only the keys that have a file to themselves."""
+    selected = {}
+    for host, search in searches.items():
+        selected[host] = replace(search, keys=tuple(key for key in search.keys if not key.may_share_file))
+    return selected
+
+
+def _list_for_shared_files(searches: Mapping[str, SearchResult], key_ids: set[str]) -> Iterator[str]:
+    """Yield a step for each undeclared copy of these keys whose file must not be deleted."""
+    for host, search in searches.items():
+        for key in search.keys:
+            if key.key_id in key_ids and not key.is_declared and key.may_share_file:
+                part = key.row.get("part")
+                name = f"key number {part}" if isinstance(part, int) else "the key"
+                text = f"Replace or delete only {name} in {host}:{key.path}, and keep the rest of that file"
+                yield f"{offer(text, 'investigate', key_id=str(key.key_id))}. Then run this again."
 
 
 def _offer_for_copies(text: str, action: str, searches: Mapping[str, SearchResult], key_ids: set[str]) -> str:

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
@@ -107,6 +108,8 @@ class SearchRow(TypedDict, total=False):
     """The members of a row of private_key_info that are read later. Their values are not validated."""
 
     container: object
+    part: object
+    embedded: object
     encrypted: object
     usage: object
     evidence: object
@@ -125,6 +128,13 @@ class FoundKey:
     key_id: str | None
     is_declared: bool
     row: SearchRow = field(repr=False, compare=False)
+
+    @property
+    def may_share_file(self) -> bool:
+        """Whether deleting the key's file could delete other keys, or a program's configuration."""
+        if self.row.get("part") is not None or self.row.get("embedded"):
+            return True
+        return self.row.get("container") in IN_CONFIGURATION
 
     @property
     def evidence(self) -> Mapping[str, object]:

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
@@ -73,6 +74,8 @@ def find_keys_to_remove(
     waived_keys = [FoundKey(path, None, is_declared=True, row={}) for path in waived]
     keys_to_remove = []
     for key in search.keys:
+        if not key.is_declared and (key.may_share_file or key.row.get("container") in (AGE, TSS2)):
+            continue  # the report lists it among the keys that stay
         origin = key if key.is_declared else _find_rotated(key, declared_keys + waived_keys)
         # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
         if origin is None and key.key_id in host_key_ids and key.row.get("container") != "pkcs12":

@@ -29,6 +29,7 @@ _CSR_TYPES = {
 _ITEM_TYPES: dict[str, Any] = {
     "key": str,
     "usage": str,
+    "format": str,
     "algorithm": str,
     "mode": str,
     "owner": str,
