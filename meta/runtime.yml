@@ -64,6 +64,7 @@ action_groups:
     - decision_approval
     - key_hold
     - key_destruction
+    - disk_keys
     - escrow_deposit
     - deposit_verification
     - deposit_receipt

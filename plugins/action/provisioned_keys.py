@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
 
@@ -21,7 +21,7 @@ class ActionModule(LifecycleAction):
     """Generate, archive and certify the keys of a host in one task."""
 
     argument_spec = ARGUMENT_SPEC
-    vault_guard = VaultGuard
+    vault_guard = DiskVaultGuard
     presumes_vault = True
 
     #: The option ``keys``, which validation replaces with one list for each module.
@@ -29,7 +29,7 @@ class ActionModule(LifecycleAction):
 
     def _may_create_vault(self) -> bool:
         """Allow creating a missing vault only if there are keys to generate or archive, as the single modules do."""
-        return bool(self._user_options.get("generate") or self._user_options.get("archive"))
+        return any(self._user_options.get(name) for name in ("generate", "archive", "disks"))
 
     def _validate_options(self) -> dict[str, Any]:
         self._declared = self._user_options.get("keys") or []

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
@@ -33,7 +33,7 @@ class ActionModule(LifecycleAction):
     """Rotate the keys of a host that are due, in one task."""
 
     argument_spec = ARGUMENT_SPEC
-    vault_guard = VaultGuard
+    vault_guard = DiskVaultGuard
     accepts_missing_vault = True
     # A host without keys is usually not contacted, and may have a connection that cannot pipeline.
     _requires_connection = False
@@ -86,11 +86,14 @@ class ActionModule(LifecycleAction):
         return rotated_keys.run(task, peers)
 
     def _list_keys(self, hosts: list[str]) -> Iterator[str]:
-        """Yield the reference of each key that these hosts declare."""
+        """Yield the reference of each key, and the device of each disk, that these hosts declare."""
         for _name, variables, _own in iterate_host_variables(hosts, self._variables):
             for item in evaluate(self._templar, variables, "keyops_keys") or ():
                 if isinstance(item, Mapping) and "key" in item:
                     yield str(item["key"])
+            for item in evaluate(self._templar, variables, "keyops_disks") or ():
+                if isinstance(item, Mapping) and "device" in item:
+                    yield str(item["device"])
 
     def _list_results(self, hosts: list[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
         for name, variables, own in iterate_host_variables(hosts, self._variables):

@@ -58,6 +58,13 @@ from dataclasses import dataclass
 from typing import Any
 
 _SHOWN = 10
+_DISK_ACTIONS = {
+    "enrolled": "given a disk key",
+    "replaced": "given a new disk key",
+    "cleaned": "cleared of its old disk key",
+    "retired": "retired",
+}
+_DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked": "NOT checked"}
 #: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
 
@@ -148,11 +155,29 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
+    yield from _read_disks(variables.get("__keyops_provisioned", {}).get("disks", ()))
     certified = _find_certified(variables, "__keyops_provisioned")
     for row in _list_rows(variables.get("__keyops_provisioned", {}), "certified"):
         if row["problem"]:
             done = row["key"] in certified
             yield _Outcome(row, "certified" if done else "NOT certified", not done)
+
+
+def _read_archive(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    yield from _read_result(variables, "__keyops_archived", "archived")
+    yield from _read_failure(variables, "__keyops_archived_disks")
+    yield from _read_disks(_list_rows(variables, "__keyops_archived_disks"))
+
+
+def _read_disks(rows: Iterable[Mapping[str, Any]]) -> Iterator[_Outcome]:
+    """Yield what has happened to each disk in the results of disk_keys, and what is wrong with it."""
+    for row in rows:
+        if row["changed"]:
+            yield _Outcome(row, _DISK_ACTIONS[row["action"]])
+        if row["state"] in _DISK_PROBLEMS:
+            yield _Outcome(row, _DISK_PROBLEMS[row["state"]], True)
+        elif row["error"]:
+            yield _Outcome(row, f"FAILED ({row['error']['class']})", True)
 
 
 def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
@@ -178,6 +203,7 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_O
         yield from _read_failure(variables, "keyops_rotation")
         return
 
+    yield from _read_disks(result.get("disks", ()))
     yield from (_Outcome(old, "removed") for old in result["removed"])
     rows = {row["key"]: row for row in result["results"]}
     for key in {**rows, **outcomes}:
@@ -259,7 +285,7 @@ def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 
 _STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[_Outcome]]] = {
     "provision": _read_provision,
-    "archive": lambda variables, _check_mode: _read_result(variables, "__keyops_archived", "archived"),
+    "archive": _read_archive,
     "rotate": _read_rotate,
     "deliver": _read_deliver,
     "request": _read_request,

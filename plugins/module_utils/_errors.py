@@ -138,6 +138,10 @@ class ServiceError(HostError):
     """A service was not observed with its new key: it is unknown, did not come back, or serves another certificate."""
 
 
+class DiskError(HostError):
+    """A LUKS volume cannot be checked, or its disk key cannot be enrolled or replaced."""
+
+
 class StateError(HostError):
     """The host's state (receipts, pending recovery requests) is missing or inconsistent."""
 

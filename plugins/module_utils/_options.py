@@ -111,6 +111,21 @@ RECOVERY_GROUPS: ArgumentSpec = {
 #: The recovery groups of all hosts, for modules that only compare the vault with them.
 CURRENT_GROUPS: ArgumentSpec = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
+#: The LUKS volumes of a host.
+DISKS: ArgumentSpec = {
+    "disks": {
+        "type": "list",
+        "elements": "dict",
+        "default": [],
+        "options": {
+            "device": {"type": "str", "required": True},
+            "passphrase": {"type": "str", "no_log": True},
+            "key_file": {"type": "str", "no_log": False},
+            "retired": {"type": "bool", "default": False},
+        },
+    },
+}
+
 #: The options of modules that take keys out of use.
 REVOCATIONS: ArgumentSpec = {
     "reason": {"type": "str", "required": True},

@@ -49,6 +49,7 @@ options:
     default: 30d
     version_added: 1.1.0
 extends_documentation_fragment:
+  - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -145,6 +146,12 @@ failed_keys:
   type: list
   elements: str
   version_added: 1.1.0
+disks:
+  description: The RV(keyops.lifecycle.disk_keys#module:results) of M(keyops.lifecycle.disk_keys) for O(disks).
+  returned: when there are disks, and this step was reached
+  type: list
+  elements: dict
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -160,6 +167,7 @@ ARGUMENT_SPEC = {
     **_options.RECOVERY_GROUPS,
     **_options.STATE_DIR,
     **_options.POLICY,
+    **_options.DISKS,
     **_options.PROVISIONED_KEYS,
     **_options.DECLARED_KEYS,
 }

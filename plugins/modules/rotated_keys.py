@@ -98,6 +98,7 @@ options:
       its own tasks.
     type: dict
 extends_documentation_fragment:
+  - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -166,6 +167,12 @@ removed:
   returned: unless the host or the vault has failed
   type: list
   elements: dict
+disks:
+  description: The RV(keyops.lifecycle.disk_keys#module:results) of M(keyops.lifecycle.disk_keys) for O(disks).
+  returned: when there are disks, and this step was reached
+  type: list
+  elements: dict
+  version_added: 1.1.0
 error_class:
   description: Class of the first error, stable across releases.
   returned: on failure
@@ -179,6 +186,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
+    **_options.DISKS,
     **_options.STATE_DIR,
     **_options.CURRENT_GROUPS,
     "keys": {"type": "list", "elements": "dict", "default": [], "no_log": True},

@@ -159,7 +159,7 @@ class Machine:
             return HostReply(outcome.changed, results, back, raw)
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
-        creating_modules = ("private_key", "key_archive", "key_import", "provisioned_keys")
+        creating_modules = ("private_key", "key_archive", "key_import", "provisioned_keys", "disk_keys")
         may_create_vault = module in creating_modules or bool(params.get("accept_new_vault"))
         if module == "rotated_keys" and params["previous"]:
             may_create_vault = params["previous"]["progress"]["requests"]["creates_vault"]

@@ -188,6 +188,11 @@ def observed_keys(host_digest: str, number: int) -> str:
     return f"signing/installed/{host_digest[:32]}{number:012d}"
 
 
+def disk_slots(host_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of a host's LUKS keyslots."""
+    return f"freezes/disk/{host_digest[:32]}{number:012d}"
+
+
 def observed_ca(ca_digest: str, number: int) -> str:
     """Return the vault path of a note in the journal of a CA's dates."""
     return f"signing/ca/{ca_digest[:32]}{number:012d}"

@@ -22,10 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     RecoveryGroupOptions,
     StateDirOptions,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
-class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
+class Options(DiskOptions, RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     """The module's options. The action converts ``keys``, ``issuer`` and ``notifies`` into the five lists."""
 
     generate: list[private_key.KeyItem]
@@ -103,6 +104,8 @@ class BatchRequest(_OptionalRequest):
 
 
 class _OptionalReply(TypedDict, total=False):
+    #: The header of each item of ``disks``.
+    volumes: list[Volume]
     #: If there is any, no step has run.
     held: list[HeldKey]
     #: By key reference, the certificate and its chain as PEM, before the first step.

@@ -8,12 +8,13 @@ from __future__ import annotations
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import CriteriaOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply, ModuleStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
-class Options(CriteriaOptions, StateDirOptions, PolicyOptions):
+class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     """The module's options. Hosts get the keys in the relay, each step only those that it needs."""
 
     keys: list[dict[str, Any]]
@@ -66,6 +67,8 @@ class BatchReply(TypedDict):
     fingerprints: dict[str, str]
     replies: list[ModuleReply]
     inspections: list[ModuleReply]
+    #: The header of each item of ``disks``.
+    volumes: list[Volume]
 
 
 BATCH: Step[BatchRequest, BatchReply, None] = Step("steps")

@@ -9,7 +9,7 @@ start if a new key must not be generated (new_keys.py).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RECEIPT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     BATCH,
@@ -30,10 +31,35 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 Flow = Callable[[HostTask[Any]], AnyFlowResult]
 
 
-def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
+def run(task: HostTask[Options]) -> AnyFlowResult:
+    """Run a batch, or a step of disk_keys."""
+    if task.step == BATCH.name:
+        return _run_batch(task)
+    return run_disk_step(task)
+
+
+def run_disk_step(task: HostTask[Any]) -> AnyFlowResult:
+    """Run a step of disk_keys."""
+    # Imported here, because few calls change a disk.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import disk_keys
+
+    return disk_keys.run(task)
+
+
+def inspect_disks(items: Sequence[DiskItem]) -> list[Volume]:
+    """Return the header of each disk."""
+    if not items:
+        return []
+    # Imported here, because many hosts have no disks.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+
+    return [headers.inspect(item["device"]) for item in items]
+
+
+def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
     """Run the batch of steps that the controller has sent, until one fails, and return their replies."""
     request = task.read_relay(BATCH)
-    batch_reply = BatchReply(replies=[])
+    batch_reply = BatchReply(replies=[], volumes=inspect_disks(task.params["disks"]))
     held = new_keys.find_held(request.get("new_keys", []), _receipts.choose_state_dir(task.params["state_dir"]))
     if held:
         batch_reply["held"] = held

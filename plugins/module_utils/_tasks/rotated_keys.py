@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
@@ -25,13 +25,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import pro
 _Task = HostTask[protocol.Options]
 
 
-def run(task: _Task) -> FlowResult[protocol.BatchReply, None]:
+def run(task: _Task) -> AnyFlowResult:
+    """Run a batch, or a step of disk_keys."""
+    if task.step == protocol.BATCH.name:
+        return _run_batch(task)
+    return provisioned_keys.run_disk_step(task)
+
+
+def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
     """Run the batch that the controller has sent, and return the replies."""
     request = task.read_relay(protocol.BATCH)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     watched = request["watched"]
     is_first_call = not any(key["fingerprint"] for key in watched)
-    reply = protocol.BatchReply(overtaken=[], fingerprints={}, replies=[], inspections=[])
+    volumes = provisioned_keys.inspect_disks(task.params["disks"])
+    reply = protocol.BatchReply(overtaken=[], fingerprints={}, replies=[], inspections=[], volumes=volumes)
 
     with rotation_lock.hold(state_dir, task.check_mode or is_first_call):
         reply["fingerprints"] = _compute_fingerprints(watched, state_dir)

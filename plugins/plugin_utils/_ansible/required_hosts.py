@@ -18,7 +18,11 @@ from ansible.inventory.manager import split_host_pattern
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_patterns, named_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    host_patterns,
+    named_hosts,
+    variable_names,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 _CONTROLLER = "localhost"
@@ -209,7 +213,7 @@ def _excludes_controller(run: Run) -> bool:
 def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
     """Return the first of these hosts that defines all the playbook's input variables (``run.variables``), or None."""
     for name in names:
-        if set(run.variables).issubset(run.list_variables(name)):
+        if variable_names.has_all(run.variables, run.list_variables(name)):
             return name
     return None
 

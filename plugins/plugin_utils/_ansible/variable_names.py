@@ -13,7 +13,7 @@ from __future__ import annotations
 import difflib
 import functools
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 PREFIX = "keyops_"
@@ -39,6 +39,14 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
     unknown = names - _list_all()
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
+
+
+def has_all(required: Iterable[str], defined: Collection[str]) -> bool:
+    """Return whether a host has the variables that a playbook requires. Disks count as keys."""
+    missing = {name for name in required if name not in defined}
+    if "keyops_disks" in defined:
+        missing.discard("keyops_keys")
+    return not missing
 
 
 def _is_registered(value: object) -> bool:

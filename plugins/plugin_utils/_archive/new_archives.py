@@ -135,6 +135,11 @@ def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
+def can_be_lost(row: FactsRow) -> bool:
+    """Return whether a key must stay at its location. A PKCS#12 file is only a copy, and a disk key has no file."""
+    return row["container"] not in ("pkcs12", "luks")
+
+
 def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
     """Return the receipt that a host keeps as evidence that its key was archived.
 
@@ -143,8 +148,7 @@ def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt
         head: The number and digest of the latest event in the vault's log.
         row: The host's report on the key.
     """
-    # A PKCS#12 file is a copy that may be removed, so its receipt names no location.
-    location = "" if row["container"] == "pkcs12" else location_notes.normalize(row["key"])
+    location = location_notes.normalize(row["key"]) if can_be_lost(row) else ""
     return {
         "key_id": revision.key_id,
         "usage": revision.usage,

@@ -92,7 +92,8 @@ class VaultGuard:
         if vault is None:
             return self._send(step, relay, predicting, **option_overrides)
 
-        request = MatchRequest(archives=self._archives, wrapped=WrappedStep(step=step, relay=relay))
+        archives = self._choose_archives(vault, option_overrides)
+        request = MatchRequest(archives=archives, wrapped=WrappedStep(step=step, relay=relay))
         reply = self._send(MATCH_VAULT.name, request, predicting, **option_overrides)
         heads = _read_heads(reply)
         if not heads:  # the host has run the wrapped step
@@ -102,6 +103,10 @@ class VaultGuard:
         self._require_match(vault, heads)
         self._unchecked_vault = None
         return self._send(step, relay, predicting, **option_overrides)
+
+    def _choose_archives(self, vault: Vault, options: Mapping[str, object]) -> dict[str, list[str]]:
+        """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""
+        return self._archives
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
         """Raise WrongVault unless this is the vault in which the host archived its keys, or an operator accepted it.

@@ -17,6 +17,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import build_error_row
@@ -102,6 +103,7 @@ class Progress:
         errors: By subject, the problems that are no single key's.
         outdated: The keys whose services or copies were out of date when the run began, until the role is told.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
+        disks: The rows of disk_keys, once it has run.
     """
 
     is_first: bool = True
@@ -118,6 +120,7 @@ class Progress:
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     outdated: list[str] = field(default_factory=list)
     crls: bool = False
+    disks: list[disk_keys.Row] | None = None
     requests: Requests = field(default_factory=Requests)
 
     def of(self, key: str) -> KeyProgress:

@@ -147,6 +147,8 @@ def build_result(state: RotationState) -> TaskResult:
         "removed": progress.removed,
     }
 
+    if progress.disks:
+        result["disks"] = progress.disks
     if state.instructions:
         result["instructions"] = state.instructions
     errors = progress.list_errors()

@@ -95,7 +95,7 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
     """Raise InventoryMistake unless some host has all these variables. The error lists any mistyped names."""
     unknown: dict[str, list[str]] = {}
     for host in hosts:
-        if all(name in host.variables for name in names):
+        if variable_names.has_all(names, host.variables):
             return
         for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)

@@ -103,7 +103,7 @@ def run(
 
     Args:
         facts: The host's report on its keys, if the caller has just received it.
-        owners: The owners by key ID, which replace the option ``key_owner``. Only key_import passes them, and it
+        owners: The owners by key ID, which replace the option ``key_owner``. A caller that passes them
             reports refusals itself.
         new_keys: In check mode, the locations at which a real run would have generated a key.
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
@@ -406,11 +406,8 @@ def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ..
 
 
 def _is_expected_at_location(decision: ArchiveDecision) -> bool:
-    """Return whether a key is archived, or about to be, and must from now on be reported as lost if it disappears.
-
-    This is False for a PKCS#12 file, which is a copy that may be removed once its key is archived.
-    """
-    return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
+    """Return whether a key is archived, or about to be, and must be reported as lost if it disappears."""
+    return decision.state in ("archived", "seal") and new_archives.can_be_lost(decision.row)
 
 
 def _build_policy_check(

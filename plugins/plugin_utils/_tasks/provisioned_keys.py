@@ -10,6 +10,7 @@
 3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
 4. Have the certificates issued, validate them, and install them.
 5. Add the new certificates to the archive records.
+6. Check and enrol the keys of the disks, which the first call has inspected (disk_keys.py).
 
 Each step runs its module's own entry file, with all its checks. It plans from the latest inspection, and calls the host
 only if there is something to apply: a host that has everything is called once, and a new host four times. A key that
@@ -63,6 +64,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     due_warnings,
     first_certificates,
@@ -81,6 +84,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     csr,
+    disk_keys,
     key_archive,
     key_certificate,
     private_key,
@@ -101,6 +105,23 @@ def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
     Raises:
         HostFailed: A step failed for a key or for all; the result includes everything that was done.
     """
+    if not task.params["disks"]:
+        return _run_for_keys(task, declared)
+
+    disk_keys.validate(task)
+    shared_call = SharedCall(task.send, task.params["disks"])
+    result = isolation.capture_failure(lambda: _run_for_keys(replace(task, send=shared_call), declared))
+    if "certified" in result:  # otherwise the host, the vault or the inventory has a problem
+        no_keys: dict[str, Any] = {option: [] for option in KEYS_OPTION_BY_MODULE.values()}
+        without_keys = partial(task.send, other_keys=[], **no_keys)
+        disks = isolation.capture_failure(lambda: disk_keys.run(replace(task, send=without_keys), shared_call.volumes))
+        result = disk_results.attach(result, disks)
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
+
+
+def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)

@@ -11,6 +11,7 @@
    certificates of the keys that stay (provisioned_keys.py). Archive the keys that are about to be replaced.
 5. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
 6. Remove the old keys whose retention period has passed.
+7. Check the disks, and replace their keys that are due, once per run (disk_keys.py).
 
 Each step runs its module's own entry file, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
@@ -27,6 +28,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -35,6 +37,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     add_warnings,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     isolation,
     required_archives,
@@ -58,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_pr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
+    disk_keys,
     key_archive,
     key_rotation,
     key_rotation_info,
@@ -75,8 +81,9 @@ def run(task: _Task, peers: Peers | None = None) -> TaskResult:
         HostFailed: Some keys have a problem, and the result is complete; or the host or the vault has failed.
     """
     peers = peers or Peers()
-    state = _start(task, peers)
-    failure = isolation.capture_failure(lambda: _advance(task, state, peers))
+    shared_call = SharedCall(task.send, _select_disks(task))
+    state = _start(replace(task, send=shared_call), peers)
+    failure = isolation.capture_failure(lambda: _advance(task, state, peers, shared_call))
     if failure:
         failure.pop("results", None)  # they are another module's
         changes = add_warnings(rotation_results.build_changes(state), failure.get("warnings", ()))
@@ -94,7 +101,9 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
     items = RotationItems(params, task.host, task.warn)
-    rotation_peers.require_known_paths(params["only"], [item["key"] for item in params["keys"]], peers)
+    declared_disks.validate(params["disks"])
+    declared = [item["key"] for item in params["keys"]] + [item["device"] for item in params["disks"]]
+    rotation_peers.require_known_paths(params["only"], declared, peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
 
     progress = Progress()
@@ -121,7 +130,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     )
 
 
-def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
+def _advance(task: _Task, state: RotationState, peers: Peers, shared_call: SharedCall) -> None:
     """Take every step that is possible now."""
     _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
     if state.progress.is_first:
@@ -134,6 +143,36 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
 
     _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state)))
     rotation_results.request_tasks(state)
+    if _select_disks(task) and state.progress.disks is None:
+        result = isolation.capture_failure(lambda: _rotate_disks(task, state, shared_call.volumes))  # 7
+        _record_disks(state, result)
+
+
+def _select_disks(task: _Task) -> list[DiskItem]:
+    only = task.params["only"]
+    return [item for item in task.params["disks"] if not only or item["device"] in only]
+
+
+def _rotate_disks(task: _Task, state: RotationState, volumes: object) -> TaskResult:
+    """Run disk_keys with the run's criteria. ``volumes`` is the host's report on the disks, if there is one."""
+    settings = state.items.archive_settings
+    params: Any = {**task.params, **settings, "disks": _select_disks(task)}
+    send = partial(task.send, keys=[], exports=[], previous=None, recovery_groups=settings["recovery_groups"])
+    disk_task: ControllerTask[Any] = replace(task, params=params, send=send)
+    criteria = state.criteria
+    return disk_keys.run(disk_task, volumes, Rotation(criteria.key_ids, criteria.before, criteria.compromised))
+
+
+def _record_disks(state: RotationState, result: TaskResult) -> None:
+    rows = result.get("results", [])
+    state.progress.disks = rows
+    state.changed |= result["changed"]
+    state.diff += result.get("diff", [])
+    state.warnings += result.get("warnings", [])
+    errors = {row["key"]: row["error"] for row in rows if row["error"]}
+    if result.get("failed") and not errors:
+        errors["keyops_disks"] = {"class": result.get("error_class", "HostError"), "message": str(result.get("msg"))}
+    state.progress.errors.update(errors)
 
 
 def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> None:

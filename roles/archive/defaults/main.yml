@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 keyops_keys: []
+keyops_disks: []
 keyops_key_owner: "{{ inventory_hostname }}"
 keyops_recovery_groups: []
 keyops_minimum_threshold: 2

@@ -23,6 +23,11 @@ argument_specs:
         type: list
         elements: dict
         default: []
+      keyops_disks:
+        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
+        type: list
+        elements: dict
+        default: []
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str

@@ -14,8 +14,22 @@
     tasks_from: delivered.yml
   when: keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool
 
-- name: Archive
-  ansible.builtin.import_tasks: archive.yml
+- name: Archive the keys, and those of the disks even after a failure
+  block:
+    - name: Archive
+      ansible.builtin.import_tasks: archive.yml
+  always:
+    - name: Check and enrol the disk keys
+      keyops.lifecycle.disk_keys:
+        disks: "{{ keyops_disks }}"
+        key_owner: "{{ keyops_key_owner }}"
+        recovery_groups: "{{ keyops_recovery_groups }}"
+        minimum_threshold: "{{ keyops_minimum_threshold }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
+        policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: __keyops_archived_disks
+      when: keyops_disks != []
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -2,6 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+keyops_disks: []
 keyops_tokens: []
 keyops_has_tokens: "{{ keyops_tokens | length > 0 }}"
 keyops_token_packages:

@@ -25,6 +25,11 @@ argument_specs:
         description: Ignored.
         type: list
         elements: str
+      keyops_disks:
+        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
+        type: list
+        elements: dict
+        default: []
       keyops_tokens:
         description:
           - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the

@@ -19,14 +19,14 @@
   block:
     - name: Install the packages
       ansible.builtin.package:
-        name: "{{ __keyops_to_install }}"
+        name: "{{ [__keyops_to_install, __keyops_disk_packages] | flatten }}"
         state: present
       become: true
   rescue:
     - name: Explain the failure
       ansible.builtin.fail:
         msg: >-
-          {{ __keyops_to_install | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
+          {{ [__keyops_to_install, __keyops_disk_packages] | flatten | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
           {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
           To use other package names, set keyops_packages and keyops_token_packages.
 

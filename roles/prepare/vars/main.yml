@@ -27,6 +27,9 @@ __keyops_distributions:
 # openSUSE and SLES have the libraries once for each Python.
 __keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts.python.version.minor }}"
 __keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
+# Debian's package cryptsetup would also change how the host boots.
+__keyops_cryptsetup: "{{ 'cryptsetup-bin' if ansible_facts.pkg_mgr == 'apt' else 'cryptsetup' }}"
+__keyops_disk_packages: "{{ [__keyops_cryptsetup] if keyops_disks else [] }}"
 __keyops_token_venv: "{{ keyops_token_python | dirname | dirname }}"
 __keyops_wheels_on_host: "{{ __keyops_token_venv }}/wheels"
 

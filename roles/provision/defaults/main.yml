@@ -4,6 +4,7 @@
 ---
 keyops_tokens: []
 keyops_keys: []
+keyops_disks: []
 keyops_issuer: {}
 keyops_key_owner: "{{ inventory_hostname }}"
 keyops_recovery_groups: []

@@ -45,6 +45,11 @@ argument_specs:
             C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
         type: dict
         default: {}
+      keyops_disks:
+        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
+        type: list
+        elements: dict
+        default: []
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str

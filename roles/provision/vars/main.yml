@@ -7,7 +7,7 @@ __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLos
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 # Whether the keys themselves need further tasks, and not only their services.
 __keyops_is_unfinished: >-
-  {{ (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_tokens != []))
+  {{ (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
      or __keyops_has_lost | bool or __keyops_waiting | length > 0 }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"

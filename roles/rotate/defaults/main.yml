@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 keyops_keys: []
+keyops_disks: []
 keyops_issuer: {}
 keyops_exports: []
 keyops_key_owner: "{{ inventory_hostname }}"

@@ -14,7 +14,8 @@
   ansible.builtin.import_tasks: keys.yml
   vars:
     __keyops_previous: {}
-  when: keyops_keys != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0  # the vault may know keys that the inventory lacks
+  # The vault may know keys that the inventory lacks.
+  when: keyops_keys != [] or keyops_disks != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
 
 - name: Run the steps that require further tasks
   ansible.builtin.include_tasks: rest.yml

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from unittest import mock
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 from simulation import services
 from simulation.player.runs import Outcome, Run, Site
@@ -32,6 +33,7 @@ _DURABLE_WRITES = (
     (SqliteVault, "_create"),
     (SqliteVault, "_destroy"),
     (services.Manager, "load"),
+    (cryptsetup, "change_header"),
 )
 _KILLED = 9
 TYPOS = ("vault", "key", "name", "service", "host")

@@ -75,13 +75,20 @@ class VaultContents:
 
     def can_open(self, key_id: str, agents: Collection[Agent]) -> bool:
         """Return whether these agents together can decrypt a revision of a key."""
+        return self.decrypt(key_id, agents) is not None
+
+    def decrypt(self, key_id: str, agents: Collection[Agent]) -> bytes | None:
+        """Return a key's PKCS#8, if these agents together can decrypt a revision of it."""
         for record in self.records.get(key_id, ()):
             sealed_key = self.objects.get(f"sealed/{record['sealed_key']}")
             for index, group in enumerate(record["groups"] if sealed_key else ()):
                 shares = tuple(self._decrypt_shares(group, agents))[: group["threshold"]]
-                if len(shares) == group["threshold"] and _open_sealed_key(sealed_key, index, shares) == key_id:
-                    return True
-        return False
+                if len(shares) < group["threshold"]:
+                    continue
+                found_id, plaintext = _open_sealed_key(sealed_key, index, shares)
+                if found_id == key_id:
+                    return plaintext
+        return None
 
     def list_holders(self, key_id: str, agents: Collection[Agent]) -> frozenset[str]:
         """Return the names of those of these agents whom a revision of a key lists."""
@@ -152,8 +159,8 @@ def _remove_layer(message: bytes, agent: Agent) -> bytes:
 
 
 @functools.lru_cache(maxsize=4096)
-def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]) -> str:
-    """Decrypt a sealed key with a quorum of share texts, and return the ID of the key in it."""
+def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]) -> tuple[str, bytes]:
+    """Decrypt a sealed key with a quorum of share texts, and return the ID and the PKCS#8 of the key in it."""
     wrapping_key = b""
     for line_index in (-2, -1):
         points = [share.decode().splitlines()[line_index].split("-") for share in shares]
@@ -161,4 +168,4 @@ def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]
 
     envelope = _read_envelope(message)
     plaintext = _decrypt(envelope, wrapping_key, _split(_split(envelope[1])[group_index])[-1])
-    return pki.compute_key_id(serialization.load_der_private_key(plaintext, None).public_key())
+    return pki.compute_key_id(serialization.load_der_private_key(plaintext, None).public_key()), plaintext

@@ -1,0 +1,22 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of disk_keys."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules.disk_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.disk_keys import run
+
+
+class ActionModule(LifecycleAction):
+    """Give LUKS volumes archived recovery keys, and check their keyslots."""
+
+    argument_spec = ARGUMENT_SPEC
+    process = staticmethod(run)
+    vault_guard = DiskVaultGuard
+    vault_required = True
+    may_make_vault = True

@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Inspect the LUKS header of a device or an image file. Nothing here needs a secret, or writes."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import stat
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume, VolumeState
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+#: The member of a LUKS2 token that names the archived key.
+KEY_ID_MEMBER = "keyops-key-id"
+
+#: The header's JSON area (LUKS2 On-Disk Format Specification, section 3), after cryptsetup has validated it.
+Metadata = dict[str, Any]
+
+_LUKS1_MAGIC = b"LUKS\xba\xbe\x00\x01"
+_LUKS2_MAGIC = b"LUKS\xba\xbe\x00\x02"
+#: The limit for keyslots, and for tokens.
+_MAX_ENTRIES = 32
+#: The bytes of JSON that one slot and its token need, rounded up.
+_ENTRY_SIZE = 500
+#: Without locks, cryptsetup does not repair a damaged copy of the header.
+_READ_ONLY = "--disable-locks"
+
+
+def resolve(device: str) -> str:
+    """Return the path of a device that may be written as in crypttab, such as ``UUID=...``."""
+    tag = re.fullmatch(r'(UUID|PARTUUID|LABEL|PARTLABEL)="?([^"/]+)"?', device)
+    if tag:
+        return f"/dev/disk/by-{tag[1].lower()}/{tag[2]}"
+    return device
+
+
+def quote(device: str) -> str:
+    """Return the path of a device for a command that a message suggests."""
+    return shlex.quote(resolve(device))
+
+
+def inspect(device: str) -> Volume:
+    """Return the facts of a device's header. A failure is part of the result."""
+    path = resolve(device)
+    try:
+        mode = os.stat(path).st_mode
+        if not (stat.S_ISBLK(mode) or stat.S_ISREG(mode)):
+            return _describe_problem(device, "not_luks", "it is not a block device or an image file; correct device")
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+        try:
+            return _read_volume(device, descriptor)
+        finally:
+            os.close(descriptor)
+    except (FileNotFoundError, NotADirectoryError):
+        return _describe_problem(device, "absent", "the device is absent")
+    except OSError as error:
+        return _describe_problem(device, "unreadable", str(explain_error(error, path)))
+    except DiskError as error:
+        return _describe_problem(device, "unreadable", str(error))
+
+
+def read_metadata(path: str) -> Metadata:
+    """Return the JSON area of a LUKS2 header, or raise DiskError."""
+    dump = cryptsetup.run("luksDump", _READ_ONLY, "--dump-json-metadata", path)
+    metadata: Metadata = json.loads(dump.stdout)
+    return metadata
+
+
+def _describe_problem(device: str, state: VolumeState, problem: str) -> Volume:
+    return Volume(
+        device=device, state=state, problem=problem, uuid="", digest="", slots=[], has_room=False, needs_repair=False
+    )
+
+
+def _read_volume(device: str, descriptor: int) -> Volume:
+    magic = _read_uncached(descriptor, 0, len(_LUKS2_MAGIC))
+    if magic == _LUKS1_MAGIC:
+        problem = (
+            "it is a LUKS1 volume, and disk keys require LUKS2. If the boot loader does not need LUKS1, back up the "
+            f"header, close the volume, and run: cryptsetup convert --type luks2 {quote(device)}"
+        )
+        return _describe_problem(device, "luks1", problem)
+
+    uuid = cryptsetup.run("luksUUID", _READ_ONLY, resolve(device), accepted=(0, 1))
+    if uuid.returncode:
+        remedy = offer("Name the encrypted device, not the mapping or the file system in it", "correct")
+        problem = (
+            f"it has no LUKS header. {remedy}. If the header was overwritten, no key opens the volume: copy the data "
+            "while it is still open, or run cryptsetup luksHeaderRestore"
+        )
+        return _describe_problem(device, "not_luks", problem)
+
+    metadata = read_metadata(resolve(device))
+    digests = [entry["digest"] for entry in metadata["digests"].values() if entry["segments"]]
+    problem = ""
+    if any(slot["type"] == "reencrypt" for slot in metadata["keyslots"].values()):
+        problem = f"its re-encryption is unfinished; complete it: cryptsetup reencrypt --resume-only {quote(device)}"
+    return Volume(
+        device=device,
+        state="luks2",
+        problem=problem,
+        uuid=uuid.stdout.strip().lower(),
+        digest=canonical.hash_bytes(" ".join(sorted(digests)).encode()),
+        slots=_list_slots(metadata, descriptor),
+        has_room=_has_room(metadata),
+        needs_repair=magic != _LUKS2_MAGIC,
+    )
+
+
+def _list_slots(metadata: Metadata, descriptor: int) -> list[Slot]:
+    bound = set()
+    for digest in metadata["digests"].values():
+        if digest["segments"]:
+            bound.update(digest["keyslots"])
+    key_ids = {}
+    for token in metadata["tokens"].values():
+        if KEY_ID_MEMBER in token:
+            key_ids.update(dict.fromkeys(token["keyslots"], str(token[KEY_ID_MEMBER])[:64]))
+
+    slots = []
+    for name, entry in metadata["keyslots"].items():
+        if entry["type"] != "luks2":
+            continue
+        area = _read_uncached(descriptor, int(entry["area"]["offset"]), int(entry["area"]["size"]))
+        slot = Slot(
+            number=int(name),
+            salt=entry["kdf"]["salt"],
+            area=canonical.hash_bytes(area),
+            is_usable=name in bound and entry.get("priority") != 0,
+            key_id=key_ids.get(name, ""),
+        )
+        slots.append(slot)
+    return slots
+
+
+def _read_uncached(descriptor: int, offset: int, size: int) -> bytes:
+    with contextlib.suppress(AttributeError):  # some systems cannot drop cached pages
+        os.posix_fadvise(descriptor, offset, size, os.POSIX_FADV_DONTNEED)
+    return os.pread(descriptor, size, offset)
+
+
+def _has_room(metadata: Metadata) -> bool:
+    """Return whether the header's tables and its keyslots area can take another slot with a token."""
+    json_size = int(metadata["config"]["json_size"])
+    compact = json.dumps(metadata, separators=(",", ":"))
+    entry_count = max(len(metadata["keyslots"]), len(metadata["tokens"]))
+    if entry_count >= _MAX_ENTRIES or len(compact) + _ENTRY_SIZE > json_size:
+        return False
+
+    sizes = [int(slot["area"]["size"]) for slot in metadata["keyslots"].values()]
+    return sum(sizes) + max(sizes, default=0) <= int(metadata["config"]["keyslots_size"])

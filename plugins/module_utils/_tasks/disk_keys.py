@@ -1,0 +1,121 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The host side of disk_keys, in the steps that the controller requests.
+
+- ``disk_inspect``: Report the headers.
+- ``disk_generate``: Check everything that could stop the later steps, and generate the keys.
+- ``disk_seal``: Seal them to the recovery groups, and answer the possession challenges.
+- ``disk_enrol``: Store the receipts. Delete each one-time key, add the slot, and test it.
+- ``disk_remove``: Remove the slots of earlier keys (keyslots.py has the conditions).
+
+A volume's error is part of the reply, and does not stop the other volumes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, headers, keyslots, relayed_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Change, DiskItem, Outcome
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SealReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+
+_Task = HostTask[protocol.Options]
+_Work = Callable[[_Task, DiskItem, Change], Outcome]
+#: In seconds.
+_LOCK_TIMEOUT = 900.0
+
+
+def run(task: _Task) -> AnyFlowResult:
+    """Run the step that the controller has requested."""
+    if task.step == protocol.INSPECT.name:
+        return FlowResult(False, [], relay=[headers.inspect(item["device"]) for item in task.params["disks"]])
+    if task.step == protocol.SEAL.name:
+        return FlowResult(False, [], relay=_seal(task))
+
+    steps = {protocol.GENERATE.name: _generate, protocol.ENROL.name: _enrol, protocol.REMOVE.name: _remove}
+    if task.step not in steps:
+        raise OptionError("step: this module is called by its action plugin only")
+    if task.check_mode:
+        return _change_volumes(task, steps[task.step])
+    with file_locks.hold(_get_state_dir(task), ["disks"], _LOCK_TIMEOUT, _explain_timeout, prefix="disks-"):
+        return _change_volumes(task, steps[task.step])
+
+
+def _get_state_dir(task: _Task) -> str:
+    return _receipts.choose_state_dir(task.params["state_dir"])
+
+
+def _explain_timeout(_subject: str, _holder: str) -> KeyopsError:
+    return keyslots.explain_concurrent_change()
+
+
+def _change_volumes(task: _Task, work: _Work) -> FlowResult[list[Outcome], None]:
+    request = task.read_relay(protocol.ENROL)
+    _receipts.write_receipts(_get_state_dir(task), [Receipt(**receipt) for receipt in request["receipts"]])
+    outcomes = []
+    for item, change in zip(task.params["disks"], request["changes"]):
+        try:
+            outcomes.append(work(task, item, change))
+        except KeyopsError as error:
+            outcomes.append(Outcome(error={"class": type(error).__name__, "message": str(error)}))
+    return FlowResult(any(outcome.get("volume") for outcome in outcomes), [], relay=outcomes)
+
+
+def _generate(task: _Task, item: DiskItem, change: Change) -> Outcome:
+    volume = keyslots.require_volume(item["device"], change["uuid"])
+    keyslots.require_room(volume)
+    keyslots.require_removable(item, volume, change["obsolete"])
+    if task.check_mode:
+        return Outcome()
+    return Outcome(new_key=relayed_keys.generate(_get_state_dir(task), volume["uuid"]))
+
+
+def _seal(task: _Task) -> SealReply:
+    params = task.params
+    request = task.read_relay(protocol.SEAL)
+    groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], times.now())
+    sealed = {}
+    for key in request["keys"]:
+        text = relayed_keys.decrypt(_get_state_dir(task), key)
+        sealed[key["key_id"]] = key_sealing.seal_loaded_key(
+            disk_key.to_private_key(text),
+            disk_key.derive_key_object(text),
+            "key_agreement",
+            params["key_owner"],
+            groups,
+            request["challenges"][key["key_id"]],
+        )
+    return SealReply(sealed=sealed)
+
+
+def _enrol(task: _Task, item: DiskItem, change: Change) -> Outcome:
+    key = change["new_key"]
+    if key is None or task.check_mode:
+        return Outcome()
+    text = relayed_keys.decrypt(_get_state_dir(task), key)
+    relayed_keys.delete_one_time_key(_get_state_dir(task), key["uuid"])
+
+    keyslots.require_volume(item["device"], key["uuid"])
+    keyslots.add(item, text, key["key_id"])
+    volume = keyslots.require_volume(item["device"], key["uuid"])
+    keyslots.verify(volume, text, key["key_id"])
+    return Outcome(volume=volume)
+
+
+def _remove(task: _Task, item: DiskItem, change: Change) -> Outcome:
+    volume = keyslots.require_volume(item["device"], change["uuid"])
+    if task.check_mode:
+        keyslots.require_removable(item, volume, change["obsolete"])
+        return Outcome()
+    keyslots.remove(item, volume, change["obsolete"], change["kept"])
+    return Outcome(volume=keyslots.require_volume(item["device"], change["uuid"]))

@@ -1,0 +1,79 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validate the option ``disks``, and inspect its devices within another module's first call to the host."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup, headers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, SendStep
+
+_MAX_DISKS = 256
+_MAX_PATH_LENGTH = 1000
+
+
+def validate(items: Sequence[DiskItem]) -> None:
+    """Raise OptionError for the first mistake in a list of disks."""
+    if len(items) > _MAX_DISKS:
+        raise OptionError(f"keyops_disks: it has {len(items)} items, and the limit for one host is {_MAX_DISKS}")
+    paths = set()
+    for item in items:
+        path = headers.resolve(item["device"])
+        mistake = "it is listed twice; remove one item" if path in paths else _find_mistake(item)
+        if mistake:
+            raise OptionError(f"keyops_disks: {quote_value(item['device'])}: {offer(mistake, 'correct')}")
+        paths.add(path)
+
+
+def _find_mistake(item: DiskItem) -> str:
+    if not _is_path(headers.resolve(item["device"])):
+        return "device must be an absolute path, or UUID=..."
+    if item["passphrase"] and item["key_file"]:
+        return "set either passphrase or key_file"
+    if item["key_file"] and not _is_path(item["key_file"]):
+        return "key_file must be an absolute path on the host"
+    if len((item["passphrase"] or "").encode(errors="replace")) > cryptsetup.MAX_SECRET_SIZE:
+        return f"passphrase is longer than {cryptsetup.MAX_SECRET_SIZE} bytes; use key_file"
+    return ""
+
+
+def _is_path(text: str) -> bool:
+    return text.startswith("/") and len(text) <= _MAX_PATH_LENGTH and escape_controls(text) == text
+
+
+def list_to_inspect(items: Sequence[DiskItem]) -> list[DiskItem]:
+    """Return the items that are not retired, without their credentials."""
+    return [{**item, "passphrase": None, "key_file": None} for item in items if not item["retired"]]
+
+
+class SharedCall:
+    """Wraps the transport of provisioned_keys or rotated_keys, so that checking disks needs no call of its own.
+
+    Attributes:
+        volumes: The host's unvalidated report on the disks, once a call has returned one.
+    """
+
+    def __init__(self, send: SendStep, items: Sequence[DiskItem]) -> None:
+        """Prepare to inspect these disks."""
+        self.volumes: object = None
+        self._send = send
+        self._items = list_to_inspect(items)
+
+    def __call__(
+        self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
+    ) -> AnyHostReply:
+        """Run a step on the host, which receives no disk's credential."""
+        reply = self._send(step, relay, predicting, disks=self._items, **option_overrides)
+        if self._items and isinstance(reply.relay, dict):
+            self.volumes = reply.relay.get("volumes")
+        self._items = []
+        return reply

@@ -1,0 +1,91 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Present disk keys to key_archive, so that its rules and its order of writes apply to them unchanged."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys, key_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
+    FactsReply,
+    FactsRow,
+    KeyItem,
+    RelayedReceipt,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    AnyHostReply,
+    CallStep,
+    HostReply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import predict_new_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import SlotNote
+
+_USAGE = "key_agreement"
+
+
+def describe_planned_key(uuid: str) -> FactsRow:
+    """Return the facts of a disk key that has yet to be generated."""
+    return predict_new_key(locations.build(uuid), _USAGE)
+
+
+def describe_new_key(key: disk_keys.NewKey) -> FactsRow:
+    """Return the facts of a disk key that is to be archived."""
+    row = describe_planned_key(key["uuid"])
+    return {**row, "key_id": key["key_id"], "algorithm": "x25519", "container": "luks", "public_key": key["public_key"]}
+
+
+def describe_enrolled_key(note: SlotNote) -> FactsRow:
+    """Return the facts with which to check a disk key's archive. The note serves as the receipt."""
+    return {**describe_planned_key(note.uuid), "key_id": note.key_id, "receipt": note.sealed_key}
+
+
+def build_report(rows: Sequence[FactsRow]) -> HostReply[FactsReply, FactsRow]:
+    """Return the report that a host would send for these keys, which have no certificates."""
+    relay = FactsReply(certificates={row["key_id"]: [] for row in rows if row["key_id"]}, heads=[])
+    return HostReply(False, list(rows), relay, {})
+
+
+def build_item(row: FactsRow) -> KeyItem:
+    """Return the item of key_archive's option ``keys`` for a disk key."""
+    return KeyItem(
+        key=row["key"],
+        passphrase=None,
+        pin=None,
+        usage=_USAGE,
+        certificates=[],
+        certificate=None,
+        accept_declared_usage=False,
+        place=None,
+        rotation_dir=None,
+        key_owner=None,
+    )
+
+
+class SealingCalls:
+    """The transport with which key_archive seals new disk keys.
+
+    Attributes:
+        receipts: The receipts, which the caller sends with its next call.
+    """
+
+    def __init__(self, call: CallStep, keys: Sequence[disk_keys.NewKey], key_owner: str) -> None:
+        """Prepare to have the host seal these keys."""
+        self.receipts: list[RelayedReceipt] = []
+        self._call = call
+        self._keys = list(keys)
+        self._key_owner = key_owner
+
+    def __call__(
+        self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
+    ) -> AnyHostReply:
+        """Run key_archive's step ``seal`` or ``receipt``."""
+        if step == key_archive.RECEIPT.name:
+            self.receipts += relay["receipts"]
+            return HostReply(True, [], None, {})
+        request = disk_keys.SealRequest(keys=self._keys, challenges=relay["challenges"])
+        return self._call(disk_keys.SEAL, request, predicting, disks=[], key_owner=self._key_owner)

@@ -1,0 +1,123 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Build the result of disk_keys, and add it to that of provisioned_keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import STALE, SlotNote
+
+
+def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> TaskResult:
+    """Return the result for these of a host's disks, and for the retired ones. It is a failure if any has an error."""
+    rows = []
+    diff = []
+    all_warnings = list(dict.fromkeys(warnings))
+    for disk in disks:
+        row = _build_row(disk, state.find_note(disk))
+        rows.append(row)
+        if row["changed"]:
+            diff.append(_build_diff(disk, row))
+        for warning in _list_warnings(state, disk):
+            all_warnings.append(escape_controls(f"{host}: {disk.item['device']}: {warning}"))
+    rows += [_build_retired_row(device, changed) for device, changed in state.retired.items()]
+
+    result: TaskResult = {
+        "changed": any(row["changed"] for row in rows),
+        "results": rows,
+        "diff": diff,
+        "warnings": all_warnings,
+    }
+    errors = [disk.error for disk in disks if disk.error]
+    if errors:
+        result["failed"] = True
+        result["msg"] = ". ".join(error["message"] for error in errors)
+        result["error_class"] = errors[0]["class"]
+    return result
+
+
+def attach(result: TaskResult, disks: TaskResult) -> TaskResult:
+    """Return another module's result with the rows, changes, warnings and failure of disk_keys."""
+    joined = joined_results.join([disks], result)
+    joined["disks"] = disks.get("results", [])
+    if not disks.get("failed"):
+        return joined
+    joined["msg"] = ". ".join(str(part.get("msg")) for part in (result, disks) if part.get("failed"))
+    joined["failed"] = True
+    if "error_class" in disks:
+        joined.setdefault("error_class", disks["error_class"])
+    return joined
+
+
+def _build_row(disk: Disk, note: SlotNote | None) -> Row:
+    state = _describe_state(note)
+    if disk.action in ("enrolled", "replaced") and disk.new_key is None:  # check mode
+        note = None
+        state = "valid"
+    return Row(
+        key=disk.item["device"],
+        uuid=note.uuid if note else disk.volume["uuid"] or None,
+        key_id=note.key_id if note else None,
+        slot=note.slot if note else None,
+        state=state,
+        action=disk.action,
+        reason=disk.reason,
+        changed=disk.action != "none",
+        error=disk.error,
+    )
+
+
+def _describe_state(note: SlotNote | None) -> str:
+    if note is None:
+        return "unprotected"
+    if note.state == STALE:
+        return "stale"
+    return "valid" if note.is_checked else "not_checked"
+
+
+def _build_retired_row(device: str, changed: bool) -> Row:
+    action = "retired" if changed else "none"
+    return Row(
+        key=device,
+        uuid=None,
+        key_id=None,
+        slot=None,
+        state="retired",
+        action=action,
+        reason="",
+        changed=changed,
+        error=None,
+    )
+
+
+def _build_diff(disk: Disk, row: Row) -> Diff:
+    title = f"{row['key']} (disk key)"
+    before = {"state": _describe_state(disk.previous), "key_id": disk.previous.key_id if disk.previous else None}
+    after = {"state": row["state"], "key_id": row["key_id"], "action": disk.action, "reason": disk.reason}
+    return Diff(before_header=title, after_header=title, before=before, after=after)
+
+
+def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
+    device = disk.item["device"]
+    if disk.volume["state"] == "absent" and not disk.error:
+        pending = f", although {disk.reason}" if disk.reason else ""
+        yield f"not checked, because the device is absent{pending}. If it is gone, set retired: true in keyops_disks"
+    if disk.volume["needs_repair"]:
+        yield f"the first copy of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
+    for slot in state.list_unrecorded_slots(disk):
+        remedy = offer("remove the keyslot", "remove_slot", device=device, slot=str(slot["number"]))
+        yield (
+            f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
+            "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted "
+            f"run. If you do not need it, {remedy}: cryptsetup luksKillSlot {headers.quote(device)} {slot['number']}"
+        )

@@ -1,0 +1,146 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Hold the state of a host's disks during one task, and keep the vault's notes in step with it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import (
+    Change,
+    DiskItem,
+    NewKey,
+    Slot,
+    Volume,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, VALID, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass
+class Disk:
+    """One declared device.
+
+    Attributes:
+        volume: Its header, as last reported.
+        previous: The note of its key when the task began.
+        reason: Why it needs a new key, or empty.
+        action: What the task has done, or would do.
+    """
+
+    item: DiskItem = field(repr=False)
+    volume: Volume
+    previous: SlotNote | None = None
+    reason: str = ""
+    action: str = "none"
+    error: ErrorRow | None = None
+    new_key: NewKey | None = field(default=None, repr=False)
+
+    def fail(self, message: str, error_class: str = DiskError.__name__) -> None:
+        """Stop the work on this disk, and keep its first error."""
+        if self.error:
+            return
+        if self.reason and self.previous and self.action == "none":
+            message = f"{self.reason}, and {message}"
+        self.error = {
+            "class": escape_controls(error_class),
+            "message": escape_controls(f"{self.item['device']}: {message}"),
+        }
+
+
+class HostDisks:
+    """The declared disks of one host, and all its notes.
+
+    Attributes:
+        disks: Those that are not retired.
+        retired: For each retired device, whether this task has retired it.
+    """
+
+    def __init__(self, items: Sequence[DiskItem], volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> None:
+        """Compare the notes with ``volumes``, which has the header of each item that is not retired."""
+        active = [item for item in items if not item["retired"]]
+        self.disks = [Disk(item, volume) for item, volume in zip(active, volumes)]
+        self._stored = list(notes)
+        self.notes = slot_checks.check(notes, volumes)
+        self.retired = {}
+        for item in items:
+            if item["retired"]:
+                self.retired[item["device"]] = self._retire(item["device"])
+        for disk in self.disks:
+            disk.previous = self.find_note(disk)
+
+    @property
+    def has_unsaved_notes(self) -> bool:
+        """Whether the notes differ from those in the vault."""
+        return self.notes != self._stored
+
+    def find_note(self, disk: Disk) -> SlotNote | None:
+        """Return the note of a disk's newest key, unless all its keys are former ones."""
+        for note in reversed(self.notes):
+            if note.device == disk.item["device"] and note.state != FORMER:
+                return note
+        return None
+
+    def build_change(self, disk: Disk, keeps_current: bool) -> Change:
+        """Return the request for a disk. Its recorded slots are obsolete, except possibly that of the current key."""
+        current = self.find_note(disk) if keeps_current else None
+        change = Change(uuid=disk.volume["uuid"], obsolete=[], new_key=disk.new_key, kept=None)
+        for note in self.notes:
+            slot = slot_checks.find_slot(note, disk.volume)
+            if slot and note == current and note.state == VALID:
+                change["kept"] = slot
+            elif slot:
+                change["obsolete"].append({**slot, "key_id": note.key_id})
+        return change
+
+    def list_unrecorded_slots(self, disk: Disk) -> list[Slot]:
+        """Return the slots that a token marks as a disk key's, but that no note of this volume describes."""
+        recorded = [slot_checks.find_slot(note, disk.volume) for note in self.notes]
+        return [slot for slot in disk.volume["slots"] if slot["key_id"] and slot not in recorded]
+
+    def add_note(self, disk: Disk, key_id: str, sealed_key: str) -> None:
+        """Note the slot in which the host has just tested an archived key."""
+        slots = [slot for slot in disk.volume["slots"] if slot["key_id"] == key_id]
+        if not slots:
+            disk.fail("the host has not reported the new keyslot; run again")
+            return
+        note = SlotNote(
+            key_id=key_id,
+            sealed_key=sealed_key,
+            uuid=disk.volume["uuid"],
+            device=disk.item["device"],
+            slot=slots[0]["number"],
+            salt=slots[0]["salt"],
+            digest=disk.volume["digest"],
+            area=slots[0]["area"],
+            tested=times.format_time(times.now()),
+            generation=self.notes[-1].generation + 1 if self.notes else 1,
+        )
+        self.notes.append(note)
+
+    def save(self, vault: Vault, host: str) -> None:
+        """Compare the notes with the latest headers, and store those that have changed."""
+        self.notes = slot_checks.check(self.notes, [disk.volume for disk in self.disks])
+        slot_notes.update(vault, host, self._stored, self.notes)
+        self._stored = list(self.notes)
+
+    def _retire(self, device: str) -> bool:
+        """Mark the keys of a device as former ones, and return whether it had others."""
+        path = headers.resolve(device)
+        declared = {disk.item["device"] for disk in self.disks}
+        changed = False
+        for index, note in enumerate(self.notes):
+            names = (headers.resolve(note.device), headers.resolve(f"UUID={note.uuid}"))
+            if path in names and note.state != FORMER and note.device not in declared:
+                self.notes[index] = replace(note, state=FORMER, problem="")
+                changed = True
+        return changed

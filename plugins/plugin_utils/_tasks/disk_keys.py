@@ -1,0 +1,207 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of disk_keys: give each LUKS volume an archived and tested recovery key.
+
+1. Compare the headers with the recorded slots, and store the result for the status (slot_checks.py).
+2. Decide which volumes need a new key (disk_plans.py).
+3. The host checks that each can be completed, and generates the keys.
+4. Archive them, with key_archive.
+5. The host adds and tests their slots. Only then are the slots recorded.
+6. The host removes the recorded slots of earlier keys.
+
+A run that is interrupted before the end of step 5 leaves a key that counts for nothing, and the next run generates
+another. provisioned_keys and rotated_keys run this file too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
+    declared_disks,
+    disk_archives,
+    disk_plans,
+    disk_results,
+    slot_changes,
+    slot_checks,
+    slot_notes,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_Task = ControllerTask[protocol.Options]
+
+
+def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -> TaskResult:
+    """Check, enrol and replace the keys of the task's disks, and return the task's result.
+
+    Args:
+        volumes: The host's report on the disks, if the caller has received one.
+        rotation: If given, released keys and those that it names are replaced too.
+
+    Raises:
+        HostFailed: A disk has a problem; the result includes everything that was done.
+    """
+    validate(task)
+    state = _inspect(task, volumes)  # 1
+    disks = _select(state, rotation)
+    if disks:
+        host_states.require_in_service(task.vault, task.host)
+    if not task.check_mode:
+        state.save(task.vault, task.host)
+
+    facts, warnings = _read_key_facts(task, disks, rotation)
+    disk_plans.plan(disks, facts, rotation or Rotation())  # 2
+    present = [disk for disk in disks if disk.volume["state"] == "luks2" and not disk.error]
+    warnings += _enrol(task, state, [disk for disk in present if disk.reason])
+    _remove_old_slots(task, state, present)
+
+    result = disk_results.build(task.host, state, disks, warnings)
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
+
+
+def validate(task: _Task) -> None:
+    """Raise OptionError for a mistake in the disks, or if their keys could not be archived."""
+    declared_disks.validate(task.params["disks"])
+    if task.vault is None or not task.params["recovery_groups"]:
+        remedy = offer("set keyops_vault and keyops_recovery_groups", "correct")
+        raise OptionError(f"keyops_disks: a disk key exists only in the archive, so {remedy}")
+
+
+def _inspect(task: _Task, volumes: object) -> HostDisks:
+    items = task.params["disks"]
+    inspected = declared_disks.list_to_inspect(items)
+    devices = [item["device"] for item in inspected]
+    notes = slot_notes.read(task.vault, [task.host])[task.host]
+    if volumes is not None:
+        state = HostDisks(items, slot_checks.read_volumes(volumes, devices), notes)
+        if not state.has_unsaved_notes:
+            return state
+        # That report is older than the notes, so it may lack a slot that another run has just added.
+    reply = task.call(protocol.INSPECT, None, disks=inspected)
+    return HostDisks(items, slot_checks.read_volumes(reply.relay, devices), notes)
+
+
+def _select(state: HostDisks, rotation: Rotation | None) -> list[Disk]:
+    """Return the disks to work on. In an incident, these are only those that have had a stolen key."""
+    if not (rotation and rotation.compromised):
+        return state.disks
+    devices = {note.device for note in state.notes if note.key_id in rotation.compromised}
+    return [disk for disk in state.disks if disk.item["device"] in devices]
+
+
+def _read_key_facts(task: _Task, disks: Sequence[Disk], rotation: Rotation | None) -> tuple[KeyFacts, list[str]]:
+    """Return what the vault has about the disks' current keys, and warnings."""
+    notes = [disk.previous for disk in disks if disk.previous]
+    if not notes:
+        return KeyFacts(archives={}, banned=(), released=()), []
+    key_ids = [note.key_id for note in notes]
+    rows = [disk_archives.describe_enrolled_key(note) for note in notes]
+    prediction = _archive(replace(task, check_mode=True), rows, on_refusal="skip")
+
+    banned = bans.find(task.vault, key_ids)
+    released: list[str] = []
+    if rotation and rotation.compromised:
+        banned = banned.union(rotation.compromised)
+    elif rotation:
+        releases = released_disk_keys.find_released(task.vault, key_ids)
+        released = [key_id for key_id, release in releases.items() if not release.is_open]
+    archives = dict(zip(key_ids, prediction["results"]))
+    return KeyFacts(archives, banned, released), list(prediction["warnings"])
+
+
+def _archive(task: _Task, rows: Sequence[FactsRow], on_refusal: str = "fail") -> TaskResult:
+    """Run key_archive for disk keys, and return its result or raise HostFailed."""
+    params: Any = {**task.params, "keys": [disk_archives.build_item(row) for row in rows], "on_refusal": on_refusal}
+    archive_task: ControllerTask[Any] = replace(task, params=params)
+    owners = None
+    if on_refusal == "skip":  # with owners, key_archive leaves it to its caller to report refusals
+        owners = {str(row["key_id"]): task.params["key_owner"] for row in rows}
+    result = key_archive.run(archive_task, disk_archives.build_report(rows), owners)
+    if result.get("failed"):
+        raise HostFailed({**result, "results": []})
+    return result
+
+
+def _enrol(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> list[str]:
+    """Give each of the disks a new key (steps 3 to 5), and return warnings."""
+    if not disks:
+        return []
+    planned = [disk_archives.describe_planned_key(disk.volume["uuid"]) for disk in disks]
+    prediction = _archive(replace(task, check_mode=True), planned)
+    if not task.check_mode:
+        _require_writable_vault(task)
+
+    ready = slot_changes.send(task.call, protocol.GENERATE, state, disks)  # 3
+    if ready and not task.check_mode:
+        _archive_and_add(task, state, ready)
+    for disk in ready:
+        if not disk.error:
+            disk.action = "replaced" if disk.previous else "enrolled"
+    return list(prediction["warnings"])
+
+
+def _require_writable_vault(task: _Task) -> None:
+    if isinstance(task.vault, EmptyVault):
+        remedy = offer("create it with the playbook provision", "run", playbook="provision")
+        raise OptionError(f"keyops_disks: the vault does not exist. Correct keyops_vault, or {remedy}")
+    task.vault.require_writable()
+
+
+def _archive_and_add(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> None:
+    keys = [disk.new_key for disk in disks if disk.new_key]
+    calls = disk_archives.SealingCalls(task.call, keys, task.params["key_owner"])
+    _archive(replace(task, send=calls), [disk_archives.describe_new_key(key) for key in keys])  # 4
+    sealed_keys = {receipt["key_id"]: receipt["sealed_key"] for receipt in calls.receipts}
+
+    event_keys = []
+    for disk in slot_changes.send(task.call, protocol.ENROL, state, disks, calls.receipts):  # 5
+        if disk.new_key is None:
+            disk.fail("the host has generated no key; run again")
+            continue
+        key_id = disk.new_key["key_id"]
+        state.add_note(disk, key_id, sealed_keys[key_id])
+        event_keys.append((key_id, f"enrolled: {disk.item['device']}, because {disk.reason}"))
+    state.save(task.vault, task.host)
+    if event_keys:
+        task.log.write("provision", "success", event_keys)
+
+
+def _remove_old_slots(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> None:
+    """Remove the recorded slots of the disks' earlier keys (step 6)."""
+    obsolete = {}
+    for disk in disks:
+        change = state.build_change(disk, keeps_current=True)
+        if change["kept"] and change["obsolete"]:
+            disk_plans.require_credential(disk, "the keyslot of its previous disk key cannot be removed")
+            obsolete[disk.item["device"]] = change["obsolete"]
+    pending = [disk for disk in disks if disk.item["device"] in obsolete]
+    if pending and not task.check_mode:
+        task.vault.require_writable()
+
+    event_keys = []
+    for disk in slot_changes.send(task.call, protocol.REMOVE, state, pending):
+        if disk.action == "none":
+            disk.action = "cleaned"
+        for slot in obsolete[disk.item["device"]]:
+            event_keys.append((slot["key_id"], f"keyslot {slot['number']} removed: {disk.item['device']}"))
+    if event_keys and not task.check_mode:
+        task.log.write("provision", "success", event_keys)
+        state.save(task.vault, task.host)
