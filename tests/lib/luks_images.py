@@ -5,8 +5,11 @@
 """Create and inspect LUKS image files with cryptsetup, independently of the collection."""
 
 import json
+import os
 import shutil
 import subprocess
+import tempfile
+from pathlib import Path
 
 import prerequisites
 
@@ -14,12 +17,13 @@ FAST = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
 PASSPHRASE = "the owner's passphrase"
 
 
-def cryptsetup(*arguments, stdin=PASSPHRASE, check=True):
+def cryptsetup(*arguments, stdin=PASSPHRASE, check=True, cwd=None):
     """Run cryptsetup with a secret on its standard input, for ``--key-file=-``."""
     prerequisites.require("cryptsetup-bin")
     program = shutil.which("cryptsetup") or "/usr/sbin/cryptsetup"
     secret = stdin.encode() if isinstance(stdin, str) else stdin
-    process = subprocess.run([program, "-q", *map(str, arguments)], input=secret, capture_output=True, check=False)
+    command = [program, "-q", *map(str, arguments)]
+    process = subprocess.run(command, input=secret, cwd=cwd, capture_output=True, check=False)
     assert not (check and process.returncode), process.stderr
     return process
 
@@ -31,6 +35,19 @@ def create(path, passphrase=PASSPHRASE, slots=8):
     size = f"--luks2-keyslots-size={slots * 252}k"
     cryptsetup("luksFormat", "--type=luks2", *FAST, size, "--key-file=-", path, stdin=passphrase)
     return read_uuid(path)
+
+
+def create_with_file(path, passphrase, name, text):
+    """Create a LUKS2 image whose ext4 file system has one file. It is encrypted in place, without the device mapper."""
+    path.write_bytes(bytes(4 << 20))
+    with tempfile.TemporaryDirectory() as directory:
+        Path(directory, name).write_text(text)
+        subprocess.run(["mkfs.ext4", "-q", "-d", directory, path], check=True)
+
+    os.truncate(path, 12 << 20)
+    options = ("--encrypt", "--type=luks2", *FAST, "--reduce-device-size=8M", "--disable-locks", "--key-file=-")
+    # cryptsetup writes a temporary header to its working directory.
+    cryptsetup("reencrypt", *options, path, stdin=passphrase, cwd=path.parent)
 
 
 def read_uuid(path):
