@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_KEYS_PER_FILE, FoundKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED
 
@@ -31,7 +31,9 @@ def find(data: bytes) -> Iterator[FoundKey]:
         (line,) = age.read_lines(text)
         if line.key:
             yield FoundKey(container, False, replace(line.key.facts, container=container))
-        elif container == AGE or line.problem != age.INVALID:  # elsewhere, an invalid one is only an example
+        elif line.problem != age.INVALID:
+            yield FoundKey(container, None, error=AlgorithmError(f"it is {line.problem}"))
+        elif container == AGE:  # elsewhere, an invalid one is only an example
             yield FoundKey(container, None, error=KeyUnreadable(f"it is {line.problem}"))
 
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
     LocatedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
     ArchiveRefusal,
     KeyopsError,
     OptionError,
@@ -226,20 +227,24 @@ def _propose_age_file(
         proposal.obstacles.append(manager)
     if not certificate_choice.is_usable_as_option(path):
         proposal.obstacles.append(_UNUSABLE_PATH)
+    has_archivable = any(found.key.facts and found.key.container == AGE for found in identities)
     for number, found in enumerate(identities, 1):
         obstacle = _explain_age_obstacle(found, evidence, host)
-        if obstacle:
+        is_skipped = found.key.container != AGE or isinstance(found.key.error, AlgorithmError)
+        if is_skipped and has_archivable:
+            proposal.notes.append(f"identity {number} will NOT be archived: {obstacle}")
+        elif obstacle:
             proposal.obstacles.append(f"identity {number}: {obstacle}")
     return proposal
 
 
 def _explain_age_obstacle(found: LocatedKey, evidence: Mapping[str, Evidence], host: _HostContext) -> str | None:
-    """Return why an identity prevents the adoption of its file, or None."""
+    """Return why an identity cannot be adopted, or None."""
     facts = found.key.facts
     if facts is None:
         return f"{found.key.error}; move it to another file"
     if found.key.container != AGE:
-        return "it is in a comment, and would not be archived; uncomment it, or move it to another file"
+        return "it is in a comment; uncomment it, or move it to another file"
 
     copies = [path for path in host.key_paths[facts.key_id] if path != found.file_info.path]
     if copies:

@@ -151,9 +151,10 @@ def _check_key_type(evidence: Evidence) -> None:
         raise ConvertedKeyRefused(_explain_conversion(evidence.facts.key_id, sources))
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_sign(algorithm):
+        remedy = offer("generate a key", "replace_key", key_id=evidence.facts.key_id)
         raise SigningOnlyTypeRefused(
             f"{_describe_key(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never "
-            "archived. For encryption, generate a key with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
+            f"archived. For encryption, {remedy} with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
             "(key_agreement)."
         )
 

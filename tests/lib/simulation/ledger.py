@@ -34,6 +34,7 @@ class Key:
         is_loss_accepted: Whether a person has explicitly accepted that the key may be lost.
         is_written_off: Whether a person has asked to write off its archive.
         signs_in_keystore: Whether the key is in a PKCS#12 file together with a certificate for signing.
+        original_id: The ID of the Ed25519 key from which the key was converted, or None.
     """
 
     name: str
@@ -44,6 +45,7 @@ class Key:
     is_loss_accepted: bool = False
     is_written_off: bool = False
     signs_in_keystore: bool = False
+    original_id: str | None = None
 
 
 @dataclass(frozen=True)

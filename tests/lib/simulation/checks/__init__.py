@@ -29,6 +29,7 @@ ALL = (
     messages.check_mistyped_vault,
     secrets.check_no_signing_key_is_archived,
     secrets.check_later_evidence_raises_the_alarm,
+    secrets.check_converted_keys,
     secrets.check_nothing_leaks,
     secrets.check_passphrases_are_used,
     serving.check_services_after_rotation,

@@ -10,6 +10,8 @@ import base64
 import functools
 from collections.abc import Iterator
 
+from cryptography.hazmat.primitives.asymmetric import ec
+
 from simulation import letters, services
 from simulation.checks.transition import Transition, require
 from simulation.ledger import Key
@@ -67,6 +69,22 @@ def check_later_evidence_raises_the_alarm(step: Transition) -> Iterator[str]:
             yield "2: later evidence raises the alarm"
 
 
+def check_converted_keys(step: Transition) -> Iterator[str]:
+    """Require that registering an Ed25519 key keeps its conversion out of the vault, or freezes its archive."""
+    for key in step.ledger.keys.values():
+        entry = f"signing/{key.original_id}"
+        if entry not in step.after.vault.objects:
+            continue
+        was_archived = step.before.vault.is_archived(key.key_id)
+        was_registered = entry in step.before.vault.objects
+        if was_archived and not was_registered:
+            require(step.after.vault.has(f"freezes/{key.key_id}/"), "2: alarm", f"{key.name} is not frozen")
+            yield "2: a later registration freezes a converted key"
+        elif was_registered and not was_archived and step.before.is_on_a_host(key):
+            require(not step.after.vault.is_archived(key.key_id), "2: signing key", f"{key.name} was archived")
+            yield "2: a converted key is not archived"
+
+
 def check_nothing_leaks(step: Transition) -> Iterator[str]:
     """Search the run's output, new vault objects, letters and the operators' files for keys and the passphrase."""
     places = {"the output": step.outcome.output.encode()}
@@ -101,6 +119,10 @@ def check_passphrases_are_used(step: Transition) -> Iterator[str]:
 
 @functools.lru_cache(maxsize=1024)
 def _list_encodings(private_key: object) -> list[bytes]:
-    """Return a part of an EC key's secret number as bytes, in hex, and in base64 at each possible offset."""
-    secret = private_key.private_numbers().private_value.to_bytes(66, "big")[-24:].replace(b"\n", b"")
+    """Return a part of a key's secret number as bytes, in hex, and in base64 at each possible offset."""
+    if isinstance(private_key, ec.EllipticCurvePrivateKey):
+        number = private_key.private_numbers().private_value.to_bytes(66, "big")
+    else:
+        number = private_key.private_bytes_raw()
+    secret = number[-24:].replace(b"\n", b"")
     return [secret, secret.hex().encode(), *(base64.b64encode(secret[offset:][:18]) for offset in range(3))]

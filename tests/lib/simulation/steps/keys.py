@@ -9,9 +9,11 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+import converted_keys
 import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 from simulation import pki, services
@@ -140,6 +142,23 @@ def mislabel_key(simulation: Simulation, choices: Choices) -> None:
     _archive_copy(simulation, key, host, has_certificate, manner)
     if second_host:
         _archive_copy(simulation, key, second_host, False, Manner())
+
+
+@step("signing", weight=1)
+def convert_key(simulation: Simulation, choices: Choices) -> None:
+    """Offer a certified Ed25519 key to the vault, and before or after that its conversion to X25519."""
+    signer = choices.one("signer", simulation.world.hosts)
+    host = choices.one("host", simulation.world.hosts)
+    is_converted_first = choices.flag("first", 0.4)
+    manner = Manner.choose(choices)
+
+    original = simulation.ledger.add_key(ed25519.Ed25519PrivateKey.generate())
+    converted = simulation.ledger.add_key(converted_keys.convert(original.private_key))
+    converted.original_id = original.key_id
+    if is_converted_first:
+        _archive_copy(simulation, converted, host, False, Manner())
+    _archive_copy(simulation, original, signer, True, Manner())
+    _archive_copy(simulation, converted, host, False, manner)
 
 
 def _archive_copy(simulation: Simulation, key: Key, host: Host, has_certificate: bool, manner: Manner) -> None:

@@ -141,11 +141,20 @@ def test_adopt_proposes_one_item_for_an_identity_file(site):
     assert yaml.safe_load("\n".join(proposal.lines)).items() >= {"format": "age", "usage": "key_agreement"}.items()
 
 
-@pytest.mark.parametrize("obstacle", ["plugin", "comment", "also in", "converted"])
+def test_adopt_names_unsupported_identities(site):
+    write(site, "mixed.txt", generate_identity() + PLUGIN + "# " + generate_identity().split()[-1])
+    write(site, "plugin.txt", PLUGIN)
+    mixed, plugin = propose(site)
+    assert not mixed["obstacles"]
+    assert str(mixed["notes"]).count("NOT be archived") == 2
+    assert "plugin identity" in plugin["obstacles"][0]
+
+
+@pytest.mark.parametrize("obstacle", ["not a valid", "also in", "converted"])
 def test_adopt_names_the_identity_that_prevents_it(site, obstacle):
     original = ed25519.Ed25519PrivateKey.generate()
     line = encode_age(converted_keys.convert(original))
-    path = write(site, "keys.txt", generate_identity() + {"plugin": PLUGIN, "comment": f"# {line}"}.get(obstacle, line))
+    path = write(site, "keys.txt", generate_identity() + (line[:-2] if obstacle == "not a valid" else line))
     if obstacle == "also in":
         write(site, "copy.txt", line)
     if obstacle == "converted":
