@@ -37,4 +37,8 @@ class ActionModule(LifecycleAction):
         return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
-        return run(task, self._declared)
+        result = run(task, self._declared)
+        if any(item["format"] == "age" for item in task.params["generate"]):
+            # A fact, so that other hosts and later plays can read it without a further task on every host.
+            result["ansible_facts"] = {"keyops_age_recipients": result["archived"].get("recipients", {})}
+        return result

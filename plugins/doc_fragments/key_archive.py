@@ -25,6 +25,12 @@ options:
           - A PKCS#12 file is treated as a copy, and may be deleted once its keys are archived.
         type: str
         required: true
+      format:
+        description: >-
+          V(age) for an age identity file. All its identities are archived. Those after the first have further results.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       usage:
         description:
           - The key's usage. Only V(key_transport) and V(key_agreement) can be archived.

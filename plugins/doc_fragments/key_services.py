@@ -74,6 +74,12 @@ options:
             description: For how many seconds the check is repeated until it succeeds.
             type: int
             default: 30
+      format:
+        description: >-
+          V(age) for an age identity file. Services are notified when its first identity changes.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       usage:
         description: The key's usage, if none is stored in the key. Only a signing key is restored.
         type: str

@@ -31,6 +31,13 @@ options:
         description:
           - User PIN of the token, unless the URI has C(pin-source). It is tried only once. For keys on tokens only.
         type: str
+      format:
+        description: >-
+          V(age) for an age identity file. Its first identity is the key in use. Each identity that is lost or removed
+          has a result of its own.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       usage:
         description:
           - The key's single usage. Required for O(keys[].state=present).

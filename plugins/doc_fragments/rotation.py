@@ -30,6 +30,12 @@ options:
       passphrase:
         description: Passphrase of the key, its successor and its predecessors.
         type: str
+      format:
+        description: >-
+          V(age) for an age identity file. The successor becomes its first identity, and the others stay in the file.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       usage:
         description: The key's usage. Only used if no usage is stored in the key.
         type: str

@@ -62,6 +62,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
 
@@ -106,7 +107,7 @@ def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any],
     The location must be in ``declared`` (the inventory's keys by location), and must not be a PKCS#12 file.
     ``row`` is the key's result from the module key_archive_info.
     """
-    locations = [revision["place"] for revision in row["revisions"] if revision["host"] == host]
+    locations = [age_locations.get_file(revision["place"]) for revision in row["revisions"] if revision["host"] == host]
     if locations and normalize_location(locations[-1]) in declared and not _PKCS12.search(locations[-1]):
         return locations[-1]
     return None

@@ -172,6 +172,9 @@ EXISTING_KEY = {
     "passphrase": {"type": "str", "no_log": True},
 }
 
+#: The same, for the modules that also accept an age identity file.
+_KEY_WITH_FORMAT = {**EXISTING_KEY, "format": {"type": "str", "choices": ["age"]}}
+
 #: One PKCS#11 token, with its user PIN.
 TOKEN = {
     "uri": {"type": "str", "required": True},
@@ -256,7 +259,7 @@ NEW_KEYS: ArgumentSpec = {
         "required": True,
         "no_log": False,
         "options": {
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "usage": {"type": "str", "choices": USAGES},
             "algorithm": {"type": "str", "choices": ALGORITHMS},
             "state": {"type": "str", "choices": ["present", "absent"], "default": "present"},
@@ -301,7 +304,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
         "required": True,
         "no_log": False,
         "options": {
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificates": {"type": "list", "elements": "path", "default": []},
@@ -323,7 +326,7 @@ ROTATED_KEYS: ArgumentSpec = {
         "required": True,
         "no_log": False,
         "options": {
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "algorithm": {"type": "str", "choices": ALGORITHMS},
@@ -353,7 +356,7 @@ SERVED_KEYS: ArgumentSpec = {
         "required": True,
         "no_log": False,
         "options": {
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "certificate": {"type": "path"},
             "leaf": {"type": "path"},
             "chain": {"type": "path"},
@@ -400,7 +403,7 @@ INSPECTED_KEYS: ArgumentSpec = {
         "default": [],
         "no_log": False,
         "options": {
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificate": {"type": "path"},
@@ -434,7 +437,7 @@ RECOVERED_KEYS: ArgumentSpec = {
         "no_log": False,
         "options": {
             "key_id": {"type": "str", "required": True},
-            **EXISTING_KEY,
+            **_KEY_WITH_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "extractable": {"type": "bool", "default": False},
             "mode": {"type": "str", "default": "0600"},

@@ -17,7 +17,7 @@ import re
 from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 
@@ -111,12 +111,12 @@ def normalize_location(key: str) -> str:
     return "/" + os.path.normpath(key).lstrip("/")
 
 
-def find_expected_keys(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
-    """Map each path or URI in ``keys`` to the ID of the key last archived from there, if a receipt records one."""
+def find_expected_keys(receipts: Iterable[Receipt], keys: Sequence[str]) -> dict[str, str]:
+    """Map each path or URI in ``keys``, and each age identity there, to the key ID that its receipt records."""
     oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
-    key_ids = {receipt.place: receipt.key_id for receipt in oldest_first}
+    key_ids = {receipt.place: receipt.key_id for receipt in oldest_first if receipt.place}
 
-    expected = {}
+    expected = age_locations.select(key_ids, {normalize_location(key) for key in keys})
     for key in keys:
         if key and normalize_location(key) in key_ids:
             expected[key] = key_ids[normalize_location(key)]

@@ -88,6 +88,13 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+recipients:
+  description:
+    - By the path of each age identity file, the recipients of its archived identities. The one in use is the first.
+    - Banned identities are left out. So is a file that has lost an identity, or whose first one is not archived.
+  returned: when an age identity exists
+  type: dict
+  version_added: 1.1.0
 results:
   description: One item per item of O(keys), in the same order.
   returned: always

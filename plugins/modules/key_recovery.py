@@ -47,6 +47,13 @@ options:
       pin:
         description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
+      format:
+        description: >-
+          V(age) adds the key to an age identity file, which several items may name. This is the default for a key that
+          was archived as an age identity, unless it gets a passphrase.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       extractable:
         description: Whether the token may wrap the key, which is required to archive it from the token again.
         type: bool

@@ -41,6 +41,12 @@ options:
             token, so it is enough to specify the PIN in one item, or in O(tokens).
           - Without a login, a token shows no private keys.
         type: str
+      format:
+        description: >-
+          V(age) for an age identity file. A search also reports the identities after the first.
+        type: str
+        choices: [age]
+        version_added: 1.1.0
       usage:
         description:
           - The usage that would be declared when the key is archived.

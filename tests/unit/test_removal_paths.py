@@ -114,7 +114,7 @@ SAFE = {
     },
     "module_utils/_tasks/key_rotation.py": {
         "_remove_signing_key": CERTIFICATE,
-        "_switch": "the old key has its second name before the successor takes the first",
+        "_switch_files": "the old key has its second name before the successor takes the first",
     },
     "module_utils/_rotation/rotation_certificates.py": {
         "bundle_successor": "writes the same key together with its certificate",
@@ -130,6 +130,8 @@ SAFE = {
         "activate_public_files": CERTIFICATE,
         "complete_switch": "removes a second hard link to the key in use",
     },
+    "module_utils/_key_access/age_files.py": {"IdentityFile.add": "keeps every line of the file that it has read"},
+    "module_utils/_rotation/rotation_in_age_files.py": {"remove_successor_file": "the identity file has the same key"},
     "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
     "module_utils/_rotation/key_formats.py": {"_rewrite": "writes the same key in another format"},
     "module_utils/_rotation/key_restore.py": {

@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examin
     open_task_tokens,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
@@ -69,7 +69,7 @@ def _seal_key_file(
     """Load and validate a key file, check that its key is unchanged, and encrypt the key for the archive."""
     item = examined.item
     evidence = examined.evidence
-    key, private_key = reader.load_validated(item["key"], item["passphrase"])
+    key, private_key = reader.load_validated(age_locations.get_reference(item), item["passphrase"])
     if evidence is None or key.facts.key_id != evidence.facts.key_id:
         raise StateError(f"{item['key']} was replaced while it was being archived: run again")
     return seal_loaded_key(key, private_key, str(examined.usage), key_owner, groups, challenge)

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     WrongPassphrase,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
@@ -29,6 +30,7 @@ def build_default_item(key: str) -> KeyItem:
     return KeyItem(
         key=key,
         passphrase=None,
+        format=None,
         pin=None,
         usage=None,
         certificates=[],
@@ -80,7 +82,7 @@ def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_ke
 
     if item["pin"] is not None:
         raise OptionError(f"pin: {item['key']} is a key file, which may have a passphrase: give passphrase")
-    facts = reader.read_facts(item["key"], item["passphrase"])
+    facts = reader.read_facts(age_locations.get_reference(item), item["passphrase"])
     if facts is not None or missing_ok:
         return facts
     if reference.is_pkcs12(item["key"]):
@@ -109,6 +111,8 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
         if not (is_copy and has_same_options):
             if is_copy:
                 remedy = offer("give both the same usage", "correct")
+            elif facts.container == "age":
+                remedy = offer("delete its line from one of the files", "correct")
             else:
                 remedy = offer("name it once", "remove_item", key=item["key"])
             raise OptionError(f"keys: {first_item['key']} and {item['key']} are the same key; {remedy}")

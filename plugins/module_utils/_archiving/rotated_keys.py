@@ -86,7 +86,7 @@ class _PredecessorFinder:
 
     def find(self, item: KeyItem) -> Iterator[KeyItem]:
         """Yield an item of ``keys`` for each older key that rotations of this key have left."""
-        if reference.is_pkcs12(item["key"]):
+        if reference.is_pkcs12(item["key"]) or item.get("format"):
             return
         try:
             if reference.is_token(item["key"]):

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     check_can_generate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
@@ -86,6 +87,7 @@ class KeySpec:
     certificate: str | None = None
     is_bundle: bool = False
     certificates: tuple[str, ...] = ()
+    is_age: bool = False
 
     @property
     def new_algorithm(self) -> str:
@@ -247,11 +249,13 @@ def _read_key_spec(item: KeyItem) -> KeySpec:
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
 
+    is_age = age_locations.is_identity(age_locations.get_reference(item))
     return KeySpec(
         key=item["key"],
         path=location.path,
         usage=item["usage"] or "",
-        algorithm=item["algorithm"] or "",
+        algorithm="x25519" if is_age else item["algorithm"] or "",
+        is_age=is_age,
         mode=None if item["mode"] is None else read_mode(item["mode"]),
         token=_read_token_spec(item, location.uri) if location.uri else None,
         certificate=item["certificate"],

@@ -127,6 +127,7 @@ def build_found_item(key: str) -> protocol.KeyItem:
     return protocol.KeyItem(
         key=key,
         passphrase=None,
+        format=None,
         pin=None,
         usage=None,
         certificate=None,

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -37,6 +38,13 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
         KeyUnreadable, WrongPassphrase: The message starts with the path.
         FileError: The file cannot be read.
     """
+    if age_locations.is_identity(path):
+        # Imported lazily: most hosts have no age identities.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
+
+        identity = age_files.read(path).find(path)
+        return identity.facts if identity else None
+
     existing = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
     if existing is None:
         return None
@@ -64,6 +72,13 @@ def load_validated(path: str, passphrase: str | None) -> tuple[PrivateKey, objec
         KeyUnreadable, WrongPassphrase: The message starts with the path.
         FileError: The file cannot be read, or does not exist.
     """
+    if age_locations.is_identity(path):
+        # Imported lazily: most hosts have no age identities.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
+
+        key = age_files.load(path)
+        return key, key_file.validate_and_load(key)
+
     content = read_content(path)
     with path_in_errors(path):
         key = key_bundles.load(content, passphrase)

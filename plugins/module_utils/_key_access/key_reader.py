@@ -17,12 +17,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_bundles import is_keystore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     MAX_KEY_FILE_SIZE,
+    load_validated,
     path_in_errors,
     read_content,
+    read_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_validation, pem, pkcs8, reference
@@ -106,6 +109,8 @@ class KeyReader:
             KeyUnreadable, WrongPassphrase: The message starts with the path.
             FileError: The file cannot be read.
         """
+        if age_locations.is_identity(key):
+            return read_facts(key, None)
         path, _name = reference.parse_path_and_name(key)
         existing = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
         if existing is None:
@@ -132,6 +137,8 @@ class KeyReader:
 
     def load_validated(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
         """Load and fully validate a key, and return it with its cryptography object; raise as ``load`` does."""
+        if age_locations.is_identity(key):
+            return load_validated(key, None)
         loaded = self.load(key, passphrase)
         path, _name = reference.parse_path_and_name(key)
         with path_in_errors(path):

@@ -194,6 +194,21 @@ def replace_files(replacements: Sequence[Replacement]) -> None:
     safe_files.replace_all([item.new for item in replacements], [item.old for item in replacements])
 
 
+def remove_identities(permits: Mapping[str, Permit], old: safe_files.ExistingFile) -> None:
+    """Remove identities, by key ID, from an unchanged age identity file; and the file if only comments remain."""
+    # Imported lazily: most hosts have no age identities.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+
+    for key_id, permit in permits.items():
+        _require_same_key(permit, key_id)
+    content = age.remove_identities(old.content, permits)
+    if any(line.key or line.problem for line in age.read_lines(content)):
+        protection = safe_files.choose_replacement_protection(old, None, None, None)
+        safe_files.replace_all([safe_files.NewFile(old.path, content, **protection, inherit_attributes=True)], [old])
+    else:
+        safe_files.remove(old.path, old)
+
+
 def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
     """Destroy a private and public key object on a token; ``permit`` must authorize destroying this key."""
     # Imported lazily: keys in files need no token code.

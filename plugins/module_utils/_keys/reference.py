@@ -13,6 +13,7 @@ import os
 import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
 
 _SCHEME = "pkcs11:"
@@ -77,7 +78,7 @@ def parse_path_and_name(text: str) -> tuple[str, str]:
     """
     pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if not pkcs12_match:
-        return parse_path(text).path, ""
+        return parse_path(age_locations.get_file(text)).path, ""
     return parse_path(pkcs12_match[1]).path, pkcs12_match[2] or ""
 
 
@@ -88,6 +89,6 @@ def is_pkcs12(text: str) -> bool:
 
 def _quote_for_message(text: str) -> str:
     """Quote a reference for a message, unless it may be key material that was passed by mistake."""
-    if len(text) > 200 or "PRIVATE" in text:
+    if len(text) > 200 or "PRIVATE" in text or "AGE-SECRET" in text:
         return "the value"
     return repr(text)

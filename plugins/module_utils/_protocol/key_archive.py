@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     pin: str | None
     usage: str | None
     certificates: list[str]
@@ -107,6 +108,7 @@ class _OptionalFacts(TypedDict, total=False):
     opened: list[str]  # the digests of the PKCS#12 files whose certificates were evaluated
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]
+    identities: list[Predecessor]  # the further age identities that no rotation has replaced
 
 
 class FactsReply(_OptionalFacts):

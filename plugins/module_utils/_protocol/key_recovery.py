@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     key_id: str
     pin: str | None
     extractable: bool
@@ -53,6 +54,8 @@ class RecoverRequest(KeysRequest):
     """The requested keys, and the log head for their receipts."""
 
     head: LogHead
+    #: The IDs of the age identities that become the first of their files.
+    in_use: list[str]
 
 
 class RecoverReply(TypedDict):

@@ -25,6 +25,7 @@ class AcmeServerOption(TypedDict):
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     pin: str | None
     usage: str | None
     algorithm: str | None

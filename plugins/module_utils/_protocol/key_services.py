@@ -28,6 +28,7 @@ class VerifyOption(TypedDict):
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     certificate: str | None
     leaf: str | None
     chain: str | None

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     usage: str | None
     algorithm: str | None
     state: str

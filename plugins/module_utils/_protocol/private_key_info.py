@@ -31,6 +31,7 @@ IN_CONFIGURATION = (AGE_EMBEDDED, WIREGUARD)
 class KeyItem(ExistingKeyItem):
     """An item of ``keys``."""
 
+    format: str | None
     pin: str | None
     usage: str | None
     certificate: str | None

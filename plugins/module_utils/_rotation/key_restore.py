@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
     StateError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated, read_facts
@@ -70,10 +71,12 @@ def find_previous(item: RestoreItem, state_dir: str) -> PreviousKey | None:
     pending = rotation_files.read_pending_switch(state_dir, path)
     if pending is None:
         return None
-    current = read_facts(path, item["passphrase"])
+    current = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
     if current is None or current.key_id != pending.key_id:
         return None
 
+    if current.container == "age":
+        _require_no_decryption_key(path, current, state_dir)
     old_path = _get_old_path(item, "key", pending)
     if not os.path.lexists(old_path):
         raise KeyNotFound(f"{old_path}: the previous key no longer exists")

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
@@ -71,7 +72,10 @@ def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
     """
     new_receipt = _receipts.read_receipt(state_dir, cast(str, row["key_id"]))
     old_receipt = _receipts.read_receipt(state_dir, cast(str, row["old_key_id"]))
-    _receipts.update_locations(state_dir, [(new_receipt, row["key"]), (old_receipt, row["old"] or "")])
+    location = row["key"]
+    if age_locations.is_identity(row["old"] or ""):
+        location = age_locations.locate(location, cast(str, row["key_id"]))
+    _receipts.update_locations(state_dir, [(new_receipt, location), (old_receipt, row["old"] or "")])
 
 
 def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rotation_certificates.SwitchItem:
@@ -97,7 +101,8 @@ def _build_inspection_reply(
             certificates[row["key"]] = {**description, "archived_usage": usage}
 
     missing = [row["key"] for row in rows if row["key_id"] is None]
-    receipted = _receipts.read_expected_keys(state_dir, missing)
+    identity_files = [item["key"] for item in task.params["keys"] if item.get("format")]
+    receipted = _receipts.read_expected_keys(state_dir, missing + identity_files)
 
     replaced_ids: list[str] = []
     if cast(_InfoOptions, task.params).get("key_ids"):

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import KeyItem
@@ -55,7 +56,7 @@ def read(item: KeyItem, state_dir: str) -> ServedKey:
     else:
         path = reference.parse_path_and_name(item["key"])[0]
         switch = rotation_files.read_pending_switch(state_dir, path)
-        facts = read_facts(path, item["passphrase"])
+        facts = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
         key_id = facts.key_id if facts else ""
         if facts:
             usage = facts.bound_usage or usage

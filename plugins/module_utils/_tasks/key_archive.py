@@ -14,6 +14,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import new_receipts
@@ -26,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     SigningAttributeRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
@@ -60,13 +61,26 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     """Examine the task's keys and the old keys that they replaced, and report whether each may be archived."""
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    without_file = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
-    expected_by_receipts = _receipts.read_expected_keys(state_dir, without_file)
+    items = task.params["keys"]
+    may_be_lost = [item["key"] for item in items if item.get("format") or not os.path.exists(item["key"])]
+    expected_by_receipts = _receipts.read_expected_keys(state_dir, may_be_lost)
     expected = [*request.get("belongs", ()), *expected_by_receipts]
+
+    all_items = list(items)
+    further = None
+    if any(item.get("format") for item in items):
+        # Imported here: most hosts have no age identities.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import age_identities
+
+        further = age_identities.find(items, expected, state_dir)
+        expected += further.incomplete
+        for location, index in further.indexes.items():
+            all_items.append({**items[index], "key": location})
 
     reader = KeyReader()
     with open_task_tokens(task) as token_keys:
-        examined, warnings = examine_keys(task, reader, token_keys, expected=expected)
+        extended_task = replace(task, params={**task.params, "keys": all_items})
+        examined, warnings = examine_keys(extended_task, reader, token_keys, expected=expected)
     if not task.check_mode:
         _relocate_receipts(state_dir, examined)
 
@@ -87,7 +101,14 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         protocol.Predecessor(index=index, certificate=key.item["certificate"], row=build_facts_row(key))
         for index, key in predecessors
     ]
-    return FlowResult(False, [build_facts_row(key) for key in examined], relay=relay, warnings=warnings)
+    rows = [build_facts_row(key) for key in examined]
+    if further:
+        warnings += further.warnings
+        relay["identities"] = []
+        for row in rows[len(items) :]:
+            entries = relay["predecessors"] if row["key"] in further.replaced else relay["identities"]
+            entries.append(protocol.Predecessor(index=further.indexes[row["key"]], certificate=None, row=row))
+    return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
 
 
 def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
@@ -98,7 +119,10 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
     locations = []
     for key in examined:
         if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12":
-            locations.append((key.receipt, key.item["key"]))
+            location = key.item["key"]
+            if key.evidence.facts.container == "age":
+                location = age_locations.locate(location, key.evidence.facts.key_id)
+            locations.append((key.receipt, location))
     _receipts.update_locations(state_dir, locations)
 
 

@@ -38,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
     in_memory_recovery,
+    keys_into_age_files,
     recovered_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -80,6 +81,11 @@ class _KeyTarget:
     path: str
     options: protocol.KeyItem = field(repr=False)
     present: bool = False
+
+    @property
+    def is_age(self) -> bool:
+        """Whether the key goes into an age identity file."""
+        return self.options.get("format") == "age"
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -186,10 +192,13 @@ def _recover(
     to_write = [target for target in missing if target.key_id in recovered]
     if not task.check_mode:
         receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in to_write]
-        _write_receipts(state_dir, receipts, [target.options["key"] for target in to_write])  # 5
+        _write_receipts(state_dir, receipts, [_get_location(target.options) for target in to_write])  # 5
         if new_directory:
             safe_files.create_private_directory(new_directory)
-        _write_key_files([target for target in to_write if target.path], recovered, certificates)
+        _write_key_files([target for target in to_write if target.path and not target.is_age], recovered, certificates)
+        identities = [target.options for target in to_write if target.is_age]
+        if identities:
+            keys_into_age_files.write(identities, recovered, relay["in_use"])
         for target in to_write:
             if not target.path:
                 _require_tokens(tokens).write(target.key_id)
@@ -244,10 +253,15 @@ def _decrypt_missing_keys(
     return recovered, refused
 
 
+def _get_location(item: protocol.KeyItem) -> str:
+    """Return where a key will be. The identities of one age identity file have different locations."""
+    return age_locations.locate(item["key"], item["key_id"]) if item.get("format") == "age" else item["key"]
+
+
 def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
     """Return the items; raise OptionError if a key ID or a key file is named twice."""
     # Several keys may have the same token URI: without a label, each gets the one that it had.
-    paths = [item["key"] for item in items if not reference.is_token(item["key"])]
+    paths = [_get_location(item) for item in items if not reference.is_token(item["key"])]
     key_ids = {item["key_id"] for item in items}
     if len(set(paths)) != len(paths) or len(key_ids) != len(items):
         raise OptionError("keys: a key ID or a key reference is named twice")
@@ -272,7 +286,11 @@ def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_dir
     check_new_passphrase(item["passphrase"])
     read_mode(item["mode"])
 
-    existing = _validate_existing_key(path, item["passphrase"])
+    existing = None
+    if item.get("format") != "age":
+        existing = _validate_existing_key(path, item["passphrase"])
+    elif keys_into_age_files.is_present(item):
+        return _KeyTarget(key_id, path, item, present=True)
     if existing is None:
         _mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
         recovered_certificates.check_target(path, item, new_directory)

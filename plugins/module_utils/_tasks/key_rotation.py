@@ -25,7 +25,7 @@ After a kill in 3, the successor is already active; the next run sees that from 
 a switch is pending, the step ``switch`` reports "changed", so that the services are notified.
 
 The steps ``switch`` and ``announced`` hold the rotation lock. Between them, key_restore.py can undo the switch. Keys on
-tokens have the same steps (rotation_on_tokens.py).
+tokens have the same steps (rotation_on_tokens.py), and so do age identities (rotation_in_age_files.py).
 """
 
 from __future__ import annotations
@@ -43,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
@@ -91,8 +92,15 @@ class _ObservedKey:
         """The path of the new key file that will replace this key in a rotation."""
         return rotation_files.build_successor_name(rotation_files.build_base_path(self.item, "key"))
 
+    @property
+    def is_age(self) -> bool:
+        """Whether the key is the first identity of an age identity file."""
+        return self.item.get("format") == "age"
+
     def get_predecessor_path(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
         """Return the path at which a replaced key, or its certificate or CSR, is kept."""
+        if self.is_age:
+            return age_locations.locate(self.path, key_id)
         return rotation_files.build_predecessor_name(rotation_files.build_base_path(self.item, option), key_id)
 
     @property
@@ -191,7 +199,7 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
         )
 
     next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
-    current = read_facts(path, item["passphrase"])
+    current = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
     successor = read_facts(next_path, item["passphrase"])
     if (
         current
@@ -206,6 +214,14 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
     pending = rotation_files.read_pending_switch(state_dir, path)
     if pending and current and pending.key_id == current.key_id and rotation_files.is_same_file(path, next_path):
         successor = None  # an interrupted restore has left this link
+    if (
+        item.get("format")
+        and pending
+        and current
+        and successor
+        and pending.key_id == current.key_id == successor.key_id
+    ):
+        successor = None  # an interrupted switch has left this file
     problem = rotation_certificates.find_problem(item) if successor else None
     return _ObservedKey(item, path, current, successor, pending, problem)
 
@@ -259,8 +275,17 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": bool(key.successor and key.item["archive"] and _may_encrypt(key.successor, key.item)),
         "obstacle": switch_obstacles.find(key.item, key_id) if key_id and not key.switched else None,
-        "old": list(predecessors.build_rows(key.path, key.item, state_dir, warnings)),
+        "old": _list_predecessors(key, state_dir, warnings),
     }
+
+
+def _list_predecessors(key: _ObservedKey, state_dir: str, warnings: list[str]) -> list[protocol.PredecessorRow]:
+    if key.is_age:
+        # Not at the top: most hosts have no age identities.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_in_age_files
+
+        return rotation_in_age_files.build_rows(key.path, state_dir)
+    return list(predecessors.build_rows(key.path, key.item, state_dir, warnings))
 
 
 def _is_foreign(key: _ObservedKey, state_dir: str) -> bool:
@@ -321,20 +346,39 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
             return _build_result_row(key, key.state, False)
         old_key_id = key.current.key_id
         pending = rotation_files.PendingSwitch(key.path, key.successor.key_id, old_key_id)
-        warnings += _convert_successor(key, key.current, key.successor)  # 0
+        if key.is_age:
+            # Not at the top: most hosts have no age identities.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_in_age_files
 
-        _set_successor_attributes(key)  # 1
-        short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(key.item)}
-        replaced_keys.add(state_dir, key.path, old_key_id, short_key_ids)
-        rotation_files.write_pending_switch(state_dir, pending)
+            rotation_in_age_files.switch(key.item, key.next_path, pending, state_dir)
+        else:
+            warnings += _convert_successor(key, key.current, key.successor)  # 0
+            _switch_files(key, pending, state_dir)
 
-        rotation_files.create_hard_link(key.path, key.get_predecessor_path(old_key_id))  # 2
-        switch_files.preserve_public_files(key.item, old_key_id)
-
-        rotation_files.move(key.next_path, key.path)  # 3
-
-    switch_files.complete_switch(key.item, pending)
+    _complete_switch(key, pending)
     return _build_result_row(key, "switched", True, pending)
+
+
+def _switch_files(key: _ObservedKey, pending: rotation_files.PendingSwitch, state_dir: str) -> None:
+    """Record the switch, keep the old files, and give the successor the key's name."""
+    _set_successor_attributes(key)  # 1
+    short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(key.item)}
+    replaced_keys.add(state_dir, key.path, pending.old_key_id, short_key_ids)
+    rotation_files.write_pending_switch(state_dir, pending)
+    rotation_files.create_hard_link(key.path, key.get_predecessor_path(pending.old_key_id))  # 2
+    switch_files.preserve_public_files(key.item, pending.old_key_id)
+    rotation_files.move(key.next_path, key.path)  # 3
+
+
+def _complete_switch(key: _ObservedKey, pending: rotation_files.PendingSwitch) -> None:
+    """Do what remains once the successor is active."""
+    if key.is_age:
+        # Not at the top: most hosts have no age identities.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_in_age_files
+
+        rotation_in_age_files.remove_successor_file(key.path, key.next_path)
+    else:
+        switch_files.complete_switch(key.item, pending)
 
 
 def _convert_successor(key: _ObservedKey, current: KeyFacts, successor: KeyFacts) -> list[str]:
@@ -418,7 +462,7 @@ def _build_result_row(
 def _require_valid_new_key(key: _ObservedKey) -> None:
     """Raise KeyUnreadable if a newly activated key is invalid, so that its predecessor is not destroyed."""
     if key.switched:
-        load_validated(key.path, key.item["passphrase"])
+        load_validated(age_locations.get_reference({**key.item, "key": key.path}), key.item["passphrase"])
 
 
 def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
@@ -430,7 +474,7 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     if key.pending_switch is None or not key.switched:
         return _build_result_row(key, key.state, False)
 
-    switch_files.complete_switch(key.item, key.pending_switch)  # a restore may have been interrupted
+    _complete_switch(key, key.pending_switch)  # a restore may have been interrupted
     old_path = key.get_predecessor_path(key.pending_switch.old_key_id)
     facts = read_facts(old_path, key.item["passphrase"])
     if facts is not None:
@@ -442,7 +486,8 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     rotation_files.remove_pending_switch(state_dir, key.path)
 
     row = _build_result_row(key, "current", True, key.pending_switch)
-    row["old"] = old_path if os.path.lexists(old_path) else None
+    is_kept = facts is not None if key.is_age else os.path.lexists(old_path)
+    row["old"] = old_path if is_kept else None
     return row
 
 

@@ -55,6 +55,7 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
                 "passphrase": item["passphrase"],
                 "pin": item["pin"],
                 "usage": None,
+                "format": None,
                 "certificate": None,
                 "certificates": [],
                 "chain": None,

@@ -4,7 +4,7 @@
 """The host side of private_key: generate, keep, replace or remove a host's keys in one pass.
 
 1. Validate every option.
-2. Find the existing keys in files (keys_in_files.py) and on tokens (keys_on_tokens.py).
+2. Find the existing keys in files (keys_in_files.py, keys_in_age_files.py) and on tokens (keys_on_tokens.py).
 3. Decide what to do with each key (key_plan.py).
 4. Ask the controller about keys that may be destroyed only if their archive is confirmed (key_removal.py). Nothing is
    changed until it has answered.
@@ -70,17 +70,22 @@ def _provision(
 
     It may have to confirm that keys are archived, locate archived keys, or check the policy.
     """
-    existing_keys = storages.find_keys(specs)  # 2
     relay = task.read_relay(protocol.PROVISION)
     request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
 
+    expected_locations = set(request.get("belongs", ()))
+    if storages.age:
+        receipted = _receipts.read_expected_keys(state_dir, [spec.key for spec in specs if spec.is_age])
+        specs = storages.age.expand(specs, expected_locations.union(receipted))
+        expected_locations.update(storages.age.incomplete)
+    existing_keys = storages.find_keys(specs)  # 2
     missing = [spec.key for spec, key in zip(specs, existing_keys) if key is None]
     receipts: list[Receipt] = []
     warnings: list[str] = []
     if missing:
         receipts, warnings = _receipts.read_all(state_dir)
     receipted = _receipts.find_expected_keys(receipts, missing)
-    expected_locations = {*request.get("belongs", ()), *receipted}
+    expected_locations.update(receipted)
 
     decisions = []
     for spec, key in zip(specs, existing_keys):
@@ -185,6 +190,14 @@ class _KeyStorages:
     def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
         """Prepare access to the key files, and open the tokens that ``specs`` name; ``stack`` closes them."""
         self._files = FileStorage(state_dir, read_only)
+        self.age = None
+        if any(spec.is_age for spec in specs):
+            # Not at the top: most hosts have no age identities.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_age_files import (
+                AgeStorage,
+            )
+
+            self.age = AgeStorage(state_dir, read_only)
         self._tokens = None
         on_tokens = [spec for spec in specs if spec.token is not None]
         if on_tokens:
@@ -197,13 +210,19 @@ class _KeyStorages:
 
     def get_storage(self, spec: KeySpec) -> KeyStorage:
         """Return the storage that handles this key: the files or the tokens."""
+        if spec.is_age:
+            return cast(KeyStorage, self.age)
         if spec.token is None:
             return self._files
         return cast(KeyStorage, self._tokens)
 
     def list_warnings(self) -> list[str]:
         """Return the warnings about new key files, and about keys on tokens."""
-        return [*self._files.warnings, *(self._tokens.warnings if self._tokens else ())]
+        warnings = []
+        for storage in (self._files, self.age, self._tokens):
+            if storage:
+                warnings += storage.warnings
+        return warnings
 
     def find_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Return the existing key, or None, for each requested key."""
@@ -214,7 +233,7 @@ class _KeyStorages:
     ) -> list[_Result]:
         """Call ``work`` for the items on tokens, then for those in files; return the results in the items' order."""
         results: dict[int, _Result] = {}
-        for storage in (self._tokens, self._files):
+        for storage in (self._tokens, self._files, self.age):
             if storage is None:
                 continue
             indexes = [index for index, item in enumerate(items) if self.get_storage(_get_key_spec(item)) is storage]

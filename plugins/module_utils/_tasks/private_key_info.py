@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     NotWrappable,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -114,6 +115,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     problems: list[str] = []
     kept_keys = _find_kept_keys(params["keys"], searched, tokens, state_dir, problems)
     keys = named_keys + _list_searched_keys(searched, named_paths, kept_keys)
+    if searched:
+        for named in named_keys:
+            if named.item.get("format") and not named.error:
+                keys += _list_further_identities(named, kept_keys, problems)
     if tokens:
         keys += [_convert_token_key(key) for key in tokens.other_keys]
 
@@ -345,8 +350,13 @@ def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKe
         file = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
         if file is not None:
             file_info = FileInfo(path, file.mode, file.uid, file.gid, os.lstat(path).st_mtime, file.links)
-            encrypted = _is_encrypted(file)
-            facts = reader.parse_facts(file.content, item["key"], item.get("passphrase"))
+            key_reference = age_locations.get_reference(item)
+            if age_locations.is_identity(key_reference):
+                facts = reader.read_facts(key_reference, None)
+                encrypted = False
+            else:
+                encrypted = _is_encrypted(file)
+                facts = reader.parse_facts(file.content, item["key"], item.get("passphrase"))
             named_certificates = evidence_gathering.read_named_certificates(item.get("certificates", ()))
     except OSError as error:
         problem = explain_error(error, path)
@@ -355,6 +365,23 @@ def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKe
 
     container = facts.container if facts else None
     return _InspectedKey(item, path, file_info, encrypted, container, facts, named_certificates, problem)
+
+
+def _list_further_identities(
+    first: _InspectedKey, kept_keys: list[KeptKey], problems: list[str]
+) -> list[_InspectedKey]:
+    """Return the identities after the first of a named age identity file, and add them to ``kept_keys``."""
+    # Imported here, because most hosts have no age identities.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.kept_keys import KeptKey
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
+
+    file = age_files.read(first.path)
+    problems += file.describe_unsupported()
+    keys = []
+    for location, key in list(file.keys.items())[1:]:
+        kept_keys.append(KeptKey(location, protocol.PREDECESSOR, key.facts, first.item))
+        keys.append(replace(first, item=host_search.build_found_item(location), facts=key.facts, found_by_search=True))
+    return keys
 
 
 def _list_searched_keys(
@@ -450,6 +477,8 @@ def _key_exists(key: _InspectedKey) -> bool:
         return True
     if key.on_token:
         return key.on_token.exists
+    if age_locations.is_identity(age_locations.get_reference(key.item)):
+        return bool(key.facts or key.error)
     return os.path.lexists(key.path)
 
 

@@ -73,6 +73,13 @@ class DeclaredKey(TypedDict, total=False):
     algorithm: Annotated[
         str, Option("The algorithm and key size. Each usage has a default.", ["private_key", "key_rotation"])
     ]
+    format: Annotated[
+        str,
+        Option(
+            "`age` for an [age identity file](age.md).",
+            ["private_key", "key_archive", "key_rotation", "key_services", "private_key_info", "key_recovery"],
+        ),
+    ]
     passphrase: Annotated[
         str,
         Option(

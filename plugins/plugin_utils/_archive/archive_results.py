@@ -9,6 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
@@ -61,6 +62,14 @@ def build_refused_result(decisions: list[ArchiveDecision], refused: list[Archive
         "msg": f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}",
         "results": rows,
     }
+
+
+def describe_refused_identities(refused: list[ArchiveDecision]) -> TaskResult:
+    """Return the members of the failure for refused age identities, which do not stop the others in their files."""
+    reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
+    remedy = offer("Move each such line to a file that is not archived", "correct")
+    message = f"{len(refused)} age identities may not be archived (any others were): {reasons.rstrip('.')}. {remedy}"
+    return {"failed": True, "error_class": get_refusal_class(refused[0]), "msg": message}
 
 
 def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -> TaskResult:

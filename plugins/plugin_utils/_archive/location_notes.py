@@ -24,7 +24,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -185,7 +185,10 @@ def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
     for revision in records.iterate_all_valid(vault):
         if reference.is_pkcs12(revision.place):  # a PKCS#12 file is only a copy
             continue
-        host_and_location = (revision.host, normalize(revision.place))
+        location = normalize(revision.place)
+        if age_locations.is_identity(location):
+            location = age_locations.locate(location, revision.key_id)
+        host_and_location = (revision.host, location)
         newest = latest.get(host_and_location)
         if newest is None or (revision.created, revision.number) > (newest.created, newest.number):
             latest[host_and_location] = revision

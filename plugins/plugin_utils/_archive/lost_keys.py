@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -41,7 +42,7 @@ FORBIDDEN_WARNING = (
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 #: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
-_UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
+_UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~#-]+")
 
 
 @final  # lets mypy distinguish the rows by ``"action" in row``
@@ -73,7 +74,8 @@ class ExpectedKeys:
 
     Attributes:
         on_host: The key IDs at all locations of the host, by normalized key reference.
-        in_task: The key IDs at the task's own locations, by key reference as the task spells it.
+        in_task: The key IDs at the task's own locations, by key reference as the task spells it. An age identity
+            file stands for the locations of all its identities.
     """
 
     on_host: Mapping[str, str] = field(repr=False)
@@ -175,7 +177,8 @@ def find_expected_keys(
     if expected is None:
         expected = location_notes.find_expected(vault, host)
 
-    key_ids = {}
+    keys = list(keys)
+    key_ids = age_locations.select(expected, {location_notes.normalize(key) for key in keys})
     for key in keys:
         key_id = expected.get(location_notes.normalize(key))
         if key_id:
@@ -230,7 +233,9 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
     else:
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
     for key, key_id in lost.items():
-        offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
+        offer(
+            _REPLACEMENT, "set_option", key=age_locations.get_file(key), option="lost", value="replace", key_id=key_id
+        )
     remedy = _format_remedy(vault, host, inventory, lost, revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "

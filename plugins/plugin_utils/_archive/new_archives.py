@@ -10,7 +10,13 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import (
+    age_locations,
+    canonical,
+    paths,
+    record,
+    times,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
@@ -97,7 +103,7 @@ def build_records(
             sealed[decision.key_id],
             _decode_key_facts(decision),
             host=host,
-            place=item["place"] or decision.row["key"],
+            place=_choose_recorded_location(item, decision.row),
             certificates=decision.certificates,
         )
         new_records.append(new_record)
@@ -114,11 +120,23 @@ def build_revision_with_certificates(item: KeyItem, decision: ArchiveDecision) -
         raise AssertionError("only a key with an archive comes here")
     new_record = replace(
         decision.revision,
-        place=item["place"] or decision.row["key"],
+        place=_choose_recorded_location(item, decision.row),
         created=times.format_time(times.now()),
         certificates=tuple(sorted(set(decision.certificates), key=canonical.hash_bytes)),
     )
     return _validate_record(new_record)
+
+
+def _choose_recorded_location(item: KeyItem, row: FactsRow) -> str:
+    """Return a record's ``place``. That of an age identity states its format, and whether it is the one in use."""
+    return item["place"] or age_locations.get_reference({"key": row["key"], "format": item.get("format")})
+
+
+def get_location(row: FactsRow) -> str:
+    """Return the location at which an existing key is expected once it is archived."""
+    if row["container"] == "age":
+        return age_locations.locate(row["key"], str(row["key_id"]))
+    return row["key"]
 
 
 def _validate_record(new_record: Record) -> Record:
@@ -148,7 +166,7 @@ def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt
         head: The number and digest of the latest event in the vault's log.
         row: The host's report on the key.
     """
-    location = location_notes.normalize(row["key"]) if can_be_lost(row) else ""
+    location = location_notes.normalize(get_location(row)) if can_be_lost(row) else ""
     return {
         "key_id": revision.key_id,
         "usage": revision.usage,

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_holders, location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.location_notes import KeyIdsByLocation
@@ -88,6 +88,9 @@ def _list_sharers(
         is_rebuilt_since = state.state == host_states.REBUILT and rotation["created"] <= state.created
         if rotation["key_id"] == key_id and not is_rebuilt_since:
             replaced.add(rotation["host"])
+            expected = expected_by_host.get(rotation["host"], {})
+            if age_locations.locate(location_notes.normalize(rotation["key"]), key_id) in expected:
+                using.discard(rotation["host"])  # an age identity keeps its location when it is replaced
 
     retired = {host for host, state in states.items() if state.state == host_states.RETIRED}
     return Sharers(using=tuple(sorted(using - retired)), replaced=tuple(sorted(replaced - using - retired)))

@@ -10,6 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
@@ -68,7 +69,10 @@ def find_lost_keys(hosts: Sequence[ObservedHost], vault: ObservedVault, inventor
     existing_key_ids = _collect_key_ids(hosts)
     for host in hosts:
         expected_keys = vault.expected_keys.get(host.name, {})
-        for location in host.missing_keys:
+        identity_files = [key.path for key in host.keys if key.declared and key.container == "age"]
+        identity_files += host.missing_keys
+        identities = age_locations.select(expected_keys, set(map(location_notes.normalize, identity_files)))
+        for location in (*host.missing_keys, *identities):
             key_id = expected_keys.get(location_notes.normalize(location))
             if not key_id or key_id in existing_key_ids:
                 continue

@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -53,7 +54,10 @@ class KeyToRemove:
 
         The filter retired_keys reads it.
         """
-        old = OldKeyRow(key=self.key.path, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
+        location = self.key.path
+        if self.key.key_id and self.key.row.get("container") == "age":
+            location = age_locations.locate(location, self.key.key_id)
+        old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
 
@@ -74,7 +78,8 @@ def find_keys_to_remove(
     waived_keys = [FoundKey(path, None, is_declared=True, row={}) for path in waived]
     keys_to_remove = []
     for key in search.keys:
-        if not key.is_declared and (key.may_share_file or key.row.get("container") in (AGE, TSS2)):
+        is_in_declared_file = key.is_declared or age_locations.is_identity(key.path)
+        if not is_in_declared_file and (key.may_share_file or key.row.get("container") in (AGE, TSS2)):
             continue  # the report lists it among the keys that stay
         origin = key if key.is_declared else _find_rotated(key, declared_keys + waived_keys)
         # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
@@ -100,6 +105,8 @@ def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey 
     """
     short_key_id = (key.key_id or "")[:16]
     for candidate in declared_keys:
+        if key.path == age_locations.locate(location_notes.normalize(candidate.path), short_key_id):
+            return candidate
         name = os.path.basename(candidate.path)
         if key.path.endswith((f"{name}.next", f"{name}.{short_key_id}")):
             return candidate

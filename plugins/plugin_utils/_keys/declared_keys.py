@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items, key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -185,7 +185,9 @@ def _normalize_item(item: DeclaredKey) -> DeclaredKey:
     Return a copy of the key's options with these four in their standard spelling. An OptionError names the key.
     """
     try:
-        return typed.normalize_declared_key(item)
+        normalized = typed.normalize_declared_key(item)
+        age_items.check(normalized)
+        return normalized
     except OptionError as error:
         raise OptionError(f"{item.get('key')}: {error}") from error
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
@@ -40,6 +41,8 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
     """
     successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
     successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
+    if successor.pop("format", None):  # it waits in a PEM file, from which age takes no recipient
+        successor["place"] = age_locations.get_reference(item)
     files = RotationPaths(
         key=item["key"],
         certificate=certificate,
@@ -60,6 +63,7 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
 
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
     """
+    location = age_locations.get_file(location)
     if location in items:
         return items[location]
     base, suffix_count = _ROTATION_SUFFIX.subn("", location)

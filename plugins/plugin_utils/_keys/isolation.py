@@ -180,6 +180,7 @@ def _combine(attempts: Sequence[TaskResult], failures: Sequence[TaskResult]) -> 
     diff = []
     warnings: list[str] = []
     lost_keys = {}
+    recipients = {}
     for attempt in attempts:
         for row in attempt.get("results") or ():
             if not rows.get(row["key"], {}).get("changed"):  # a later attempt finds the change already made
@@ -187,6 +188,7 @@ def _combine(attempts: Sequence[TaskResult], failures: Sequence[TaskResult]) -> 
         diff += [entry for entry in attempt.get("diff", ()) if entry not in diff]
         warnings += attempt.get("warnings") or ()
         lost_keys.update(attempt.get("lost_keys", {}))
+        recipients.update(attempt.get("recipients", {}))
 
     result: TaskResult = {
         "changed": any(attempt.get("changed") for attempt in attempts),
@@ -194,6 +196,8 @@ def _combine(attempts: Sequence[TaskResult], failures: Sequence[TaskResult]) -> 
         "diff": diff,
         "warnings": list(dict.fromkeys(warnings)),
     }
+    if recipients:
+        result["recipients"] = recipients
     if lost_keys:
         result["lost_keys"] = lost_keys
     if failures:

@@ -29,7 +29,9 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
             is_unwanted = not signs and _has_retention_expired(old, row, records, criteria)
-        retire = is_unwanted and _is_fully_replaced(old, row)
+        # Any file can be named like a predecessor, but every identity of a declared file belongs to its item.
+        is_stolen_identity = old["key_id"] in criteria.compromised and item.get("format") == "age"
+        retire = is_unwanted and (_is_fully_replaced(old, row) or (is_stolen_identity and row["state"] == "current"))
         planned.append(
             OldKeyRow(key=old["key"], key_id=old["key_id"], replaced=old["replaced"], signs=signs, retire=retire)
         )

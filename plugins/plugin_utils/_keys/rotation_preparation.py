@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     KeyopsError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -144,7 +145,8 @@ def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> N
     moved = {}
     for key in planned:
         locations = {old["key_id"]: old["key"] for old in key.row["old"]}
-        locations[key.row["key_id"] or ""] = key.key
+        key_id = key.row["key_id"] or ""
+        locations[key_id] = age_locations.locate(key.key, key_id) if key.inspected.item.get("format") else key.key
         expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id

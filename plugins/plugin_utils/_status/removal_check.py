@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultMoved,
     VaultRolledBack,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -244,7 +245,7 @@ def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:
 def _offer_waiver(removal: Removal) -> str:
     """Return the remedy that accepts the loss of a key."""
     text = "set destroy_unarchived: true in its item to lose it permanently"
-    return offer(text, "set_option", key=removal.key, option="destroy_unarchived", value="true")
+    return offer(text, "set_option", key=age_locations.get_file(removal.key), option="destroy_unarchived", value="true")
 
 
 def _offer_archiving(removal: Removal) -> str:

@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import (
@@ -55,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_va
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.decisions import find_approved_for_destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    age_identities,
     archive_results,
     destroyed_archives,
     freezes,
@@ -98,6 +100,7 @@ def run(
     owners: Mapping[str, str] | None = None,
     new_keys: Collection[str] = (),
     certified_ids: Collection[str] = (),
+    absent: Collection[str] = (),
 ) -> TaskResult:
     """Encrypt the task's eligible private keys, store them in the central archive, and return the task's result.
 
@@ -107,8 +110,11 @@ def run(
             reports refusals itself.
         new_keys: In check mode, the locations at which a real run would have generated a key.
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
+        absent: The locations of the age identities that this run has removed or given up, or would have.
     """
     params = task.params
+    for item in params["keys"]:
+        age_items.check(item)
     # Keys that are already archived for such an owner can still be requested.
     refuse_surrounding_whitespace([params["key_owner"], *(item["key_owner"] for item in params["keys"])], "key_owner")
     record_absent_agents(task)
@@ -129,9 +135,10 @@ def run(
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
         policy_warnings = _check_policy(task, usages, groups, layer_warnings)
 
-    listed_count = len(reply.results)
-    task, rows = _add_predecessors(task, reply)
-    refuse_agent_keys(rows[listed_count:], groups)
+    task, rows = _add_further_keys(task, reply.results, reply.relay.get("identities", ()), absent)
+    listed_count = len(rows)
+    task, rows = _add_further_keys(task, rows, reply.relay.get("predecessors", ()), absent)
+    refuse_agent_keys(rows[len(reply.results) :], groups)
 
     vault_facts = keys_in_vault.read(task.vault, _read_public_keys(rows))  # 2
     record_absent_agents(task, vault_facts.list_latest())
@@ -156,9 +163,10 @@ def run(
     refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _summarize_warnings(warnings))
     warnings += refusal_warnings
     refused = _list_refused(decisions[:listed_count])
-    if refused and params["on_refusal"] == "fail":
+    must_fail = bool(refused) and params["on_refusal"] == "fail"
+    if must_fail and any(decision.row["container"] != "age" for decision in refused):
         return {**archive_results.build_refused_result(decisions, refused), "warnings": warnings}
-    if refused and not owners:
+    if refused and not owners and not must_fail:
         warnings.append(archive_results.describe_skipped(refused))
 
     pending = list_to_seal(decisions)
@@ -172,6 +180,10 @@ def run(
         warnings += _record_locations(task, decisions, vault_facts, expected)  # 7
 
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
+    if any(row["container"] == "age" for row in rows):
+        result["recipients"] = age_identities.list_recipients(task.vault, decisions, written)
+    if must_fail:
+        return result | archive_results.describe_refused_identities(refused)
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
 
@@ -221,7 +233,7 @@ def _record_locations(
 ) -> list[str]:
     """Record in the vault that the archived keys are expected at their locations on this host; return warnings."""
     located = [decision for decision in decisions if _is_expected_at_location(decision)]
-    key_ids_by_location = {decision.row["key"]: decision.key_id for decision in located}
+    key_ids_by_location = {new_archives.get_location(decision.row): decision.key_id for decision in located}
 
     # A key that this run has sealed or revised has a record that names this host.
     unchanged_ids = [decision.key_id for decision in located if decision.state == "archived"]
@@ -257,16 +269,21 @@ def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: 
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
 
 
-def _add_predecessors(
-    task: ControllerTask[protocol.Options], reply: HostReply[protocol.FactsReply, protocol.FactsRow]
+def _add_further_keys(
+    task: ControllerTask[protocol.Options],
+    rows: Sequence[protocol.FactsRow],
+    further: Iterable[protocol.Predecessor],
+    absent: Collection[str],
 ) -> tuple[ControllerTask[protocol.Options], list[protocol.FactsRow]]:
-    """Add the old keys that remain on the host after key rotations to the keys that the task archives.
+    """Add predecessors or further age identities, except the ``absent`` ones, to the keys that the task archives.
 
     Return a copy of the task whose option ``keys`` includes them, and the host's description of each key in that list.
     """
     items = list(task.params["keys"])
-    rows = list(reply.results)
-    for predecessor in reply.relay.get("predecessors", ()):
+    rows = list(rows)
+    for predecessor in further:
+        if predecessor["row"]["key"] in absent:
+            continue
         # Imported here: few runs have predecessors, and it would add about 30 ms to every run of provision.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 

@@ -29,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
     RelayedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
@@ -40,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, records, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -63,7 +65,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         head = event_log.read_head(task.vault)
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         keys = remove_post_quantum_layers(task, contents.keys)
-        relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys)
+        in_use = _prepare_identities(task, items, contents)
+        relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use)
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
             reply = task.call(protocol.RECOVER, relay, keys=items)
         if not task.check_mode:
@@ -89,6 +92,25 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     ):
         _require_all_recovered(task, reply.results, result)
     return result
+
+
+def _prepare_identities(
+    task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
+) -> list[str]:
+    """Set the ``format`` of the items for age identities, and return the IDs of those that were in use."""
+    in_use = []
+    for item in items:
+        revisions = records.list_valid(contents.revisions[item["key_id"]])
+        item["format"] = age_identities.choose_format(item, revisions)
+        if item["format"] != "age":
+            continue
+        age_items.check(item)
+        if revisions and revisions[-1].algorithm != "x25519":
+            remedy = offer("recover it to a file of its own", "correct")
+            raise OptionError(f"keys: {item['key']}: key {item['key_id'][:16]}... is not an age identity; {remedy}")
+        if age_identities.is_in_use(task.vault, task.host, item, revisions):
+            in_use.append(item["key_id"])
+    return in_use
 
 
 def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[ControllerTask[_OptionsT], str]:
@@ -198,6 +220,7 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
             owner=into["owner"],
             group=into["group"],
             pin=None,
+            format=None,
             extractable=False,
         )
         items.append(default_item)

@@ -17,9 +17,13 @@ from collections.abc import Iterable, Sequence
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -50,6 +54,8 @@ def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None =
     Args:
         reply: The host's inspection of these keys, if the caller has just received it.
     """
+    for item in task.params["keys"]:
+        age_items.check(item)
     if reply is None:
         reply = task.call(protocol.INSPECT, None)
     rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
@@ -112,8 +118,21 @@ def _switch(
         task.log.write("rotate", "success", _list_replacements(task, changed, revisions))
         key_notes.add_replacements(task.vault, task.host, _select_irreversible(task, changed, revisions))
         location_warnings = _record_locations(task, changed)
+        _show_recipients(task, changed, revisions)
         result["warnings"] = [*switch_reply.warnings, *location_warnings]
     return result
+
+
+def _show_recipients(
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
+) -> None:
+    """Show the recipient of each new age identity that is archived. Only the operator can give it to the senders."""
+    for row in rows:
+        new_key_id, _old_key_id = get_key_ids(row)
+        valid = records.list_valid(revisions.get(new_key_id, []))
+        if valid and age_locations.is_identity(row["old"] or ""):
+            recipient = age.encode_recipient(valid[-1].public_key)
+            task.show(escape_controls(f"{task.host}: the recipient of {row['key']} is now {recipient}"))
 
 
 def _select_irreversible(
@@ -241,7 +260,10 @@ def _record_locations(task: ControllerTask[protocol.Options], rows: Sequence[pro
     key_ids_by_location = {}
     for row in rows:
         new_key_id, _old_key_id = get_key_ids(row)
-        key_ids_by_location[row["key"]] = new_key_id
+        location = row["key"]
+        if age_locations.is_identity(row["old"] or ""):
+            location = age_locations.locate(location, new_key_id)
+        key_ids_by_location[location] = new_key_id
     for row in rows:
         _new_key_id, old_key_id = get_key_ids(row)
         if row["old"]:

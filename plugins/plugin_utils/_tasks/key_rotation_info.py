@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import planned_keys, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import Criteria
@@ -147,7 +147,7 @@ def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[s
     return {key_id: key_id in known_ids for key_id in key_ids}
 
 
-def find_lost(task: _Task, reply: _InspectionReply, planned: Iterable[PlannedKey]) -> dict[str, str]:
+def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey]) -> dict[str, str]:
     """Return, by key location, the IDs of the archived keys that are missing from the host."""
     missing = [key.key for key in planned if key.row["key_id"] is None and not key.inspected.is_delivered]
     receipted = lost_keys.read_expected_by_receipts(reply)
@@ -155,7 +155,20 @@ def find_lost(task: _Task, reply: _InspectionReply, planned: Iterable[PlannedKey
     if missing and task.vault is not None:
         expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected)
         lost.update(expected.in_task)
+    for key in planned:
+        if key.inspected.item.get("format") == "age":
+            lost.update(_find_lost_identities(task, key, receipted))
     return lost
+
+
+def _find_lost_identities(task: _Task, key: PlannedKey, receipted: dict[str, str]) -> dict[str, str]:
+    """Return, by location, the IDs of the archived identities that an age identity file lacks."""
+    expected = dict(receipted)
+    if task.vault is not None:
+        expected.update(lost_keys.find_expected_keys(task.vault, task.host, [key.key], task.expected).in_task)
+    identities = age_locations.select(expected, [location_notes.normalize(key.key)])
+    present = {old["key_id"] for old in key.row["old"]} | {key.row["key_id"]}
+    return {location: key_id for location, key_id in identities.items() if key_id not in present}
 
 
 def describe_lost(task: _Task, lost: dict[str, str]) -> str | None:

@@ -19,6 +19,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
@@ -70,7 +71,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
                 "state": _classify_location(key_id, row),
                 "problem": row["problem"],
                 "key_id": key_id,
-                "named": has_requested_locations or normalized in items_by_location,
+                "named": has_requested_locations or age_locations.get_file(normalized) in items_by_location,
                 "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
             }
         )
@@ -104,7 +105,7 @@ def _choose_owners(
     revisions_by_key = records.read_revisions(task.vault, {str(row["key_id"]) for row in lost})
     owned: list[protocol.LostRow] = []
     for row in lost:
-        item = items_by_location.get(location_notes.normalize(row["key"]))
+        item = items_by_location.get(location_notes.normalize(age_locations.get_file(row["key"])))
         archived_for = key_history.collect_owners(revisions_by_key[str(row["key_id"])])
         declared = item["key_owner"] if item else None
         owner = lost_key_requests.choose_owner(task.host, task.params["key_owner"], declared, archived_for)
@@ -121,6 +122,7 @@ def _require_no_mistyped_item(
     archived key. ``expected`` has the locations of the host's archived keys.
     """
     locations = {location_notes.normalize(destination) for destination in destinations}
+    locations = {location for location in locations if not age_locations.is_identity(location)}  # never encrypted
     without_item = sorted(locations.intersection(expected).difference(items_by_location))
     without_key = [path for path, item in items_by_location.items() if item["passphrase"] and path not in expected]
     if not without_item or not without_key:
@@ -139,7 +141,8 @@ def _explain_request_problem(
     """Return why the lost keys cannot be requested: there is none, or a requested location has none. Else None."""
     causes = []
     if task.params["places"] is not None:
-        causes = [row["text"] for row in rows if row["state"] != "lost"]
+        lost_files = {age_locations.get_file(row["key"]) for row in lost}
+        causes = [row["text"] for row in rows if age_locations.get_file(row["key"]) not in lost_files]
     if lost and not causes:
         return None
 
@@ -208,16 +211,29 @@ def _inspect_host(
             items.append({**item, "key": location})
         return task.call(protocol.INSPECT, unknown, keys=items)
 
-    locations = list(expected) if requested is None else declared
+    locations = list(expected) if requested is None else _expand_identity_files(declared, expected)
     reply = inspect_locations(locations)
 
     claimed = lost_keys.read_expected_by_receipts(reply)
     claimed_unknown = {location: claimed[location] for location in unknown if location in claimed}
+    claimed_identities = age_locations.select(claimed, {location_notes.normalize(location) for location in unknown})
+    claimed_unknown.update({key: key_id for key, key_id in claimed_identities.items() if key not in expected})
     from_receipts = _filter_receipt_claims(task, claimed_unknown)
     if from_receipts and requested is None:
         locations = [*locations, *from_receipts]
         reply = inspect_locations(locations)
+    elif any(map(age_locations.is_identity, from_receipts)):
+        locations = _expand_identity_files(declared, expected | from_receipts)
+        reply = inspect_locations(locations)
     return {**expected, **from_receipts}, locations, reply
+
+
+def _expand_identity_files(locations: Iterable[str], expected: Mapping[str, str]) -> list[str]:
+    """Return the locations, with each age identity file replaced by the identities that are expected in it."""
+    expanded: list[str] = []
+    for location in locations:
+        expanded += age_locations.select(expected, [location_notes.normalize(location)]) or [location]
+    return list(dict.fromkeys(expanded))
 
 
 def _classify_location(key_id: str | None, row: protocol.InspectRow) -> str:
@@ -244,6 +260,8 @@ def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, lis
         if revision.host != host:
             continue
         location = location_notes.normalize(revision.place)
+        if age_locations.is_identity(location):
+            location = age_locations.locate(location, revision.key_id)
         if location in locations:
             times_by_location.setdefault(location, {})[revision.key_id] = revision.created
 
@@ -404,7 +422,7 @@ def _find_expected_by_owner(
         if owner not in owners or host in task.hosts:
             continue
         expected = location_notes.find_expected(task.vault, host)
-        if any(location_notes.normalize(location) in expected for location in declared):
+        if lost_keys.find_expected_keys(task.vault, host, declared, expected).in_task:
             expected_by_host[host] = expected
 
     matching = sorted(expected_by_host)

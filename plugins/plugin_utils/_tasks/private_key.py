@@ -26,11 +26,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
     FormatError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -56,6 +57,8 @@ _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+    for item in task.params["keys"]:
+        age_items.check(item)
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
         task.vault.require_writable()  # 1
@@ -66,6 +69,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     locations = [item["key"] for item in task.params["keys"]]
     known = {} if task.vault is None else task.expected
     expected = lost_keys.find_expected_keys(task.vault, task.host, locations, known)
+    waived = [item["key"] for item in task.params["keys"] if item["state"] == "absent" and item["destroy_unarchived"]]
+    expected = _release_identities(task, waived, expected)
     with task.log.refusals_recorded("provision", []):
         reply, expected = _change_keys(task, expected)  # 2, 3
 
@@ -189,9 +194,26 @@ def _confirm_removals(
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
+        expected = _release_identities(task, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
         reply = task.call(protocol.CONFIRMED, request)
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+
+
+def _release_identities(
+    task: ControllerTask[protocol.Options], keys: Iterable[str], expected: lost_keys.ExpectedKeys
+) -> lost_keys.ExpectedKeys:
+    """Stop expecting the age identities among the keys that are about to be removed; return what is still expected.
+
+    Their file stays declared, so after a kill they would count as lost. Archiving notes one again that has remained.
+    """
+    released = {key: "" for key in keys if age_locations.is_identity(key) and key in expected.on_host}
+    if not released or task.check_mode:
+        return expected
+    for warning in lost_keys.record_locations(task.vault, task.host, released, expected):
+        task.warn(warning)
+    remaining = {key: key_id for key, key_id in expected.on_host.items() if key not in released}
+    return replace(expected, on_host=remaining)
 
 
 def _read_unconfirmed(reply: _Reply) -> list[Removal]:

@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as certificate_protocol
@@ -133,6 +134,8 @@ def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
 
     host, outcome, unfinished = _provision(task)
     result = _combine_results(outcome)
+    for path, recipients in result.get("archived", {}).get("recipients", {}).items():
+        task.show(escape_controls(f"{task.host}: the recipient of {path} is {recipients[0]}"))
     if unfinished:
         result["staged"] = unfinished
     if "certified" in outcome.steps:
@@ -310,7 +313,8 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     host.exclude_keys(generated.errors, ("csr", "key_certificate"))
 
     new_keys = _list_new_keys(generated.result) if task.check_mode else set()
-    archived = _run_archive(task, host, new_keys)  # 2
+    absent = {row["key"] for row in generated.result.get("results", ()) if row["state"] == "absent"}
+    archived = _run_archive(task, host, new_keys, absent)  # 2
     outcome.add("archived", archived)
     if outcome.fatal:
         return
@@ -332,7 +336,7 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         return
     marked_ids = _find_marked_for_destruction(task, archived.result, newly_certified) if task.check_mode else ()
     if marked_ids or not task.check_mode:
-        again = _run_archive(task, host, new_keys, marked_ids)  # 5
+        again = _run_archive(task, host, new_keys, absent, marked_ids)  # 5
         outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
 
 
@@ -365,10 +369,10 @@ def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Colle
 
 
 def _run_archive(
-    task: _Task, host: HostPass, new_keys: Collection[str] = (), certified_ids: Collection[str] = ()
+    task: _Task, host: HostPass, new_keys: Collection[str], absent: Collection[str], certified_ids: Collection[str] = ()
 ) -> IsolatedResult:
     """Run the module key_archive with the host's latest report on its keys."""
-    entry = partial(key_archive.run, new_keys=new_keys, certified_ids=certified_ids)
+    entry = partial(key_archive.run, new_keys=new_keys, certified_ids=certified_ids, absent=absent)
     return _run_module(task, host, "key_archive", entry, (host.take_inspection("key_archive"),))
 
 

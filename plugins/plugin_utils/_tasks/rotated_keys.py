@@ -26,6 +26,7 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
@@ -37,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     add_warnings,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
@@ -242,9 +244,11 @@ def _record_findings(task: _Task, state: RotationState) -> None:
 
     lost = key_rotation_info.find_lost(task, reply, planned)
     progress.lost = key_rotation_info.describe_lost(task, lost)
-    for key in lost:
-        state.warnings += state.planned[key].warnings
-        progress.fail(key, KeyLost(progress.lost))
+    lost_files = {location_notes.normalize(age_locations.get_file(location)) for location in lost}
+    for key in keys:
+        if location_notes.normalize(key) in lost_files:
+            state.warnings += state.planned[key].warnings
+            progress.fail(key, KeyLost(progress.lost))
     _warn_of_new_keys(state)
 
     if task.policy is None:

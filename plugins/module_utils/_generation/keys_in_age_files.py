@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Generate, keep and remove age identities for private_key.
+
+An item for a file stands for its first identity. ``expand`` adds a spec for every other identity that needs a decision,
+so that key_plan.py and key_removal.py treat each like any other key.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+    AppliedDecision,
+    ExistingKey,
+    KeySpec,
+    PlannedAction,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import FileStorage
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+
+class AgeStorage(FileStorage):
+    """The ``KeyStorage`` for age identities.
+
+    Attributes:
+        incomplete: The ``key`` of each item whose file has lost an identity.
+    """
+
+    def __init__(self, state_dir: str, read_only: bool) -> None:
+        """Prepare to manage identity files."""
+        super().__init__(state_dir, read_only)
+        self.incomplete: set[str] = set()
+        self._files: dict[str, age_files.IdentityFile] = {}
+
+    def _get_file(self, spec: KeySpec) -> age_files.IdentityFile:
+        """Return an identity's file as it was first read, so that all decisions are about one version of it."""
+        path = age_locations.get_file(spec.path)
+        if path not in self._files:
+            self._files[path] = age_files.read(path)
+        return self._files[path]
+
+    def expand(self, specs: Sequence[KeySpec], expected: Collection[str]) -> list[KeySpec]:
+        """Return one spec for each of these, and then one for each further identity that is missing or to be removed.
+
+        ``expected`` has the locations of archived keys.
+        """
+        listed = {spec.path for spec in specs}
+        own_specs = []
+        further_specs = []
+        for spec in specs:
+            own, *further = self._expand_item(spec, expected, listed) if spec.is_age else [spec]
+            own_specs.append(own)
+            further_specs += further
+        return own_specs + further_specs
+
+    def _expand_item(self, spec: KeySpec, expected: Collection[str], listed: Collection[str]) -> list[KeySpec]:
+        file = self._get_file(spec)
+        if age_locations.is_identity(spec.path):
+            if spec.state != "absent" or spec.path.endswith(age_locations.FIRST):
+                remedy = offer(f"declare {file.path} with format: age", "correct")
+                raise OptionError(f"{spec.key}: a single identity can only be removed, by its key ID; {remedy}")
+            return [spec]
+
+        missing = [key for key in file.list_missing(expected) if key not in listed]
+        if spec.state == "absent":
+            self._check_whole_removal(file)
+            present = [key for key in file.keys if key not in listed]
+            return [replace(spec, key=key, path=key) for key in present + missing] or [spec]
+
+        first = next(iter(file.keys), None)
+        if first and first in listed:
+            remedy = offer(
+                "replace it with the playbook rotate first", "replace_key", key_id=file.keys[first].facts.key_id
+            )
+            raise OptionError(f"{first}: it is the identity in use; {remedy}")
+        self.warnings += file.list_warnings()
+        if missing:
+            self.incomplete.add(spec.key)
+        state = "absent" if spec.lost == "replace" else "present"
+        return [spec, *(replace(spec, key=key, path=key, state=state) for key in missing)]
+
+    @staticmethod
+    def _check_whole_removal(file: age_files.IdentityFile) -> None:
+        """Raise NotArchivedRefused if a file has secrets that no archive can have, and no waiver can cover."""
+        unsupported = file.describe_unsupported()
+        if unsupported:
+            remedy = offer("Move such lines to another file, or delete them", "correct")
+            raise NotArchivedRefused(f"{'; '.join(unsupported)}. That is not archived, so nothing is removed. {remedy}")
+
+    def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
+        if spec.key in self.incomplete and spec.lost == "replace":
+            return None  # otherwise an old identity could become the one in use
+        return self._describe(self._get_file(spec), spec)
+
+    def _describe(self, file: age_files.IdentityFile, spec: KeySpec) -> ExistingKey | None:
+        key = file.find(spec.path)
+        if key is None:
+            return None
+        receipt = _receipts.read_receipt(self._state_dir, key.facts.key_id)
+        return ExistingKey(file.file, key.facts, False, key.facts.bound_usage, receipt)
+
+    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
+        """Return no differences, because the format has no variants."""
+        return []
+
+    def check_decision(self, decision: PlannedAction) -> None:
+        """Raise an error if the file cannot be changed, or if a new identity would hide that none is archived."""
+        spec = decision.spec
+        file = self._get_file(spec)
+        unsupported = file.describe_unsupported()
+        if decision.action == "create" and unsupported and spec.key not in self.incomplete:
+            remedy = offer("remove its item", "remove_item", key=spec.key)
+            raise KeyExists(f"{'; '.join(unsupported)}. The file has no identity that can be archived; {remedy}")
+        if decision.action == "remove":
+            file.check_writable()
+        elif decision.action != "keep":
+            file.check_writable(spec.owner, spec.group)
+
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
+        """Remove identities, with one write for each file, and then generate identities and set modes and owners."""
+        for file in list(self._files.values()):
+            removals = [item for item in decisions if item.action == "remove" and self._get_file(item.spec) is file]
+            if removals:
+                self._remove(file, removals)
+        return [(decision, self._apply(decision)) for decision in decisions], {}
+
+    def _remove(self, file: age_files.IdentityFile, removals: Sequence[PlannedAction]) -> None:
+        # The receipts come first. After a kill, an identity that is gone must not count as lost.
+        released = []
+        for removal in removals:
+            receipt = removal.required_key.receipt
+            if receipt and receipt.place == removal.spec.path:
+                released.append((receipt, ""))
+        _receipts.update_locations(self._state_dir, released)
+        permits = {removal.required_key.facts.key_id: removal.required_permit for removal in removals}
+        key_removal.remove_identities(permits, removals[0].required_key.required_file)
+        del self._files[file.path]
+
+    def _apply(self, decision: PlannedAction) -> ExistingKey | None:
+        """Generate an identity or adjust its file, if that is planned, and return the identity that then exists."""
+        spec = decision.spec
+        if decision.action not in ("create", "adjust"):
+            return decision.existing if decision.action == "keep" else None
+        file = self._get_file(spec)
+        if decision.action == "create":
+            protection = choose_next_protection(file.file, spec.mode, spec.owner, spec.group)
+            file.add([age.build_key(os.urandom(32))], [], protection)
+        elif file.file:
+            safe_files.set_attributes(file.file, spec.mode, spec.owner, spec.group)
+        return self._describe(age_files.read(file.path), spec)

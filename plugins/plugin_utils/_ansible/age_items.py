@@ -1,0 +1,43 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Refuse the options that cannot apply to an age identity file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+#: By option, why it cannot apply.
+_INAPPLICABLE = {
+    "passphrase": "an encrypted identity file is not supported",
+    "pin": "an age identity is not on a token",
+    **dict.fromkeys(
+        ("request", "issuer", "certificate", "certificates", "leaf", "chain", "fullchain"),
+        "an age identity has no certificate",
+    ),
+}
+_ONLY_VALUES = {"usage": "key_agreement", "algorithm": "x25519"}
+
+
+def check(item: Mapping[str, object]) -> None:
+    """Raise OptionError if an item of ``keyops_keys``, or of a module's ``keys``, is an invalid one for age."""
+    key = str(item.get("key"))
+    if item.get("format") != "age" and not age_locations.is_identity(key):
+        return
+    if reference.is_token(key):
+        raise OptionError(f"format: an age identity is not on a token; {offer('give the path of a file', 'correct')}")
+    for option, reason in _INAPPLICABLE.items():
+        if item.get(option) not in (None, False, []):
+            raise OptionError(f"{option}: {reason}; {offer('leave the option out', 'correct')}")
+    for option, value in _ONLY_VALUES.items():
+        if item.get(option) not in (None, value):
+            raise OptionError(f"{option}: with format: age, {offer(f'set it to {value}', 'correct')}")
+    if item.get("regenerate") == "always":
+        remedy = offer("leave it out, and add a new identity with the playbook rotate", "correct")
+        raise OptionError(f"regenerate: an age identity file is never overwritten; {remedy}")

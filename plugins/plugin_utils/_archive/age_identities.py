@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report the recipients of archived age identities, and plan their recovery."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def list_recipients(
+    vault: Vault, decisions: Iterable[ArchiveDecision], written: Mapping[str, Record]
+) -> dict[str, list[str]]:
+    """Return, by the ``key`` of each identity file's item, the recipients of its archived identities.
+
+    A recipient comes from a stored record, and is never a banned key's. A file is omitted if an identity is lost or
+    its first one does not qualify, so that an old recipient is never taken for the one in use.
+    """
+    by_file: dict[str, list[ArchiveDecision]] = {}
+    for decision in decisions:
+        path = location_notes.normalize(age_locations.get_file(decision.row["key"]))
+        by_file.setdefault(path, []).append(decision)
+
+    recipients = {}
+    for identities in by_file.values():
+        first = identities[0]
+        if first.row["container"] != "age" or any(identity.row["lost"] for identity in identities):
+            continue
+        banned = bans.find(vault, [identity.key_id for identity in identities])
+        usable = {}
+        for identity in identities:
+            record = identity.revision if identity.state == "archived" else written.get(identity.key_id)
+            if record and identity.key_id not in banned:
+                usable[identity.key_id] = age.encode_recipient(record.public_key)
+        if first.key_id in usable:
+            recipients[first.row["key"]] = list(usable.values())
+    return recipients
+
+
+def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
+    """Return ``age`` if a key is to be recovered as an identity. A successor waits in a PEM file."""
+    key = item["key"]
+    if age_locations.is_identity(age_locations.get_reference(item)):
+        return "age"
+    if item["passphrase"] or reference.is_token(key) or key.endswith(".next"):
+        return None
+    return "age" if any(age_locations.is_identity(record.place) for record in revisions) else None
+
+
+def is_in_use(vault: Vault, host: str, item: KeyItem, revisions: Sequence[Record]) -> bool:
+    """Return whether a recovered identity was the first of the file to which it returns, and must be so again.
+
+    Of the file's identities that were archived as its first, that is the one whose location was noted last.
+    """
+    location = location_notes.normalize(age_locations.locate(item["key"], item["key_id"]))
+    expected = location_notes.find_expected(vault, host)
+    if location not in expected and age_locations.is_identity(item["key"]) and revisions:
+        expected = location_notes.find_expected(vault, revisions[-1].host)  # the host's former name
+
+    key_ids = list(age_locations.select(expected, [age_locations.get_file(location)]).values())
+    archives = records.read_valid(vault, key_ids)
+    for key_id in reversed(key_ids):
+        if archives[key_id] and archives[key_id][-1].place.endswith(age_locations.FIRST):
+            return key_id == item["key_id"]
+    return False

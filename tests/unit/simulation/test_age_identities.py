@@ -1,0 +1,354 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The life of an age identity file through the real playbooks, with age as the judge."""
+
+from __future__ import annotations
+
+import codecs
+import itertools
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from simulation import drill
+from simulation.faults import Fault
+from simulation.player import playbooks
+from simulation.player.runs import Run
+from simulation.steps import agents
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+
+pytestmark = pytest.mark.needs("age")
+
+PLUGIN = b"AGE-PLUGIN-YUBIKEY-1QQQQ\n"
+HOST = {"keyops_host": "host1", "keyops_reason": "a test"}
+
+
+def tool(*command, data=b""):
+    return subprocess.run(command, input=data, capture_output=True, check=True).stdout
+
+
+def list_secrets(path):
+    return re.findall(rb"AGE-SECRET-KEY-1\w+", path.read_bytes()) if path.exists() else []
+
+
+class Fleet:
+    """One host with one identity file."""
+
+    def __init__(self, simulation):
+        self.simulation = simulation
+        self.world = simulation.world
+        self.host = self.world.add_host()
+        self.path = self.host.keys_dir / "keys.txt"
+        self.item = {"key": str(self.path), "usage": "key_agreement", "format": "age"}
+        self.host.variables["keyops_keys"] = [self.item]
+
+    def play(self, playbook, check_mode=False, **variables):
+        self.world.clock.advance(minutes=1)
+        outcome = playbooks.play(self.world.build_site(), Run(playbook, variables, check_mode=check_mode))
+        assert "AGE-SECRET-KEY" not in outcome.output
+        return outcome
+
+    def run(self, playbook, **variables):
+        outcome = self.play(playbook, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def change(self, playbook, **variables):
+        """Run in check mode, for real, and again."""
+        before = list_secrets(self.path)
+        assert self.run(playbook, check_mode=True, **variables).changed
+        assert list_secrets(self.path) == before
+        outcome = self.run(playbook, **variables)
+        assert outcome.changed and not self.run(playbook, **variables).changed
+        return outcome
+
+    def fail(self, playbook, text, **variables):
+        before = list_secrets(self.path)
+        outcome = self.play(playbook, **variables)
+        assert not outcome.succeeded and text in outcome.message, outcome.message
+        assert list_secrets(self.path) == before
+        return outcome
+
+    def write(self, content):
+        self.path.touch(0o600)
+        self.path.write_bytes(content)
+
+    def adopt(self, count):
+        self.write(b"".join(tool("age-keygen") for _ in range(count)))
+        self.run("provision")
+        return list_secrets(self.path)
+
+    def lose(self, secret):
+        self.write(self.path.read_bytes().replace(secret + b"\n", b""))
+
+    def approve(self):
+        self.play("agents")
+        agents.answer_all(self.simulation)
+        self.play("agents")
+        return {"keyops_request_id": self.simulation.read_last_id("request_id")}
+
+    def audit(self):
+        self.play("audit", keyops_audit_dir=str(self.world.desk / "audit"))
+        report = self.world.desk / "audit/audit.json"
+        return [row for row in json.loads(report.read_text())["findings"] if "keys.txt" in row["place"]]
+
+    @property
+    def recipients(self):
+        return tool("age-keygen", "-y", data=b"\n".join(list_secrets(self.path))).decode().split()
+
+    @property
+    def key_ids(self):
+        return [key.facts.key_id for key in age.list_keys(age.read_lines(self.path.read_bytes())).values()]
+
+    def locate(self, index):
+        return f"{self.path}#age-{self.key_ids[index][:16]}"
+
+
+@pytest.fixture(name="fleet")
+def _fleet(simulation, monkeypatch):
+    for name, value in simulation.world.build_environment().items():
+        monkeypatch.setenv(name, value)
+    return Fleet(simulation)
+
+
+def test_old_data_opens_after_a_rotation_and_the_loss_of_the_host(fleet):
+    fleet.item.update(mode="0640", restart=["gateway"], key_owner="backups")
+    assert not re.search(r"age1\w{58}", fleet.run("provision", check_mode=True).output)
+    screen = fleet.change("provision").screen
+    assert fleet.recipients[0] in screen
+    message = tool("age", "-r", fleet.recipients[0], data=b"old")
+    screen = fleet.change("rotate", keyops_rotate_key_ids=fleet.key_ids).screen
+    assert fleet.recipients[0] in screen and list(fleet.path.parent.iterdir()) == [fleet.path]
+    content = fleet.path.read_bytes()
+
+    fleet.host.install()
+    fleet.fail("provision", "2 keys are lost")
+    fleet.run("restore_host", **HOST)
+    fleet.approve()
+    fleet.run("restore_host", **HOST)
+    assert fleet.path.read_bytes() == content and fleet.path.stat().st_mode & 0o777 == 0o640
+    assert tool("age", "-d", "-i", fleet.path, data=message) == b"old"
+    assert not fleet.run("provision").changed
+
+
+def test_a_later_play_reads_the_recipients(fleet, tmp_path):
+    fleet.adopt(2)
+    expression = "hostvars.host1.keyops_age_recipients[path] | join(',')"
+    task = {"name": "Show", "ansible.builtin.debug": {"msg": "{{ " + expression + " }}"}}
+    plays = [
+        {"ansible.builtin.import_playbook": str(playbooks.COLLECTION / "playbooks/provision.yml")},
+        {"name": "Use", "hosts": "localhost", "gather_facts": False, "tasks": [task]},
+    ]
+    (tmp_path / "site.yml").write_text(json.dumps(plays))
+    assert ",".join(fleet.recipients) in fleet.run(str(tmp_path / "site"), path=str(fleet.path)).screen
+
+
+@pytest.mark.parametrize("index", [0, 1])
+def test_one_lost_identity_returns_to_its_position(fleet, index):
+    secrets = fleet.adopt(2)
+    assert fleet.audit() == []
+    location = fleet.locate(index)
+    fleet.lose(secrets[index])
+    for playbook in ("provision", "archive", "rotate"):
+        assert not re.search(r"age1\w{58}", fleet.fail(playbook, f"keyops_request_places={location}").output)
+    assert [row["place"] for row in fleet.audit()] == [location]
+
+    rest = fleet.path.read_bytes()
+    fleet.run("request", **HOST, keyops_request_places=[location, str(fleet.path)][index])
+    fleet.change("recover", **HOST, **fleet.approve())
+    assert list_secrets(fleet.path) == secrets and rest in fleet.path.read_bytes()
+    assert not fleet.run("provision").changed
+
+
+def test_a_renamed_host_knows_its_lost_identity(fleet):
+    fleet.item["key_owner"] = "backups"
+    secrets = fleet.adopt(2)
+    fleet.lose(secrets[0])
+    fleet.host.name = "renamed"
+    fleet.fail("provision", "A key is lost")
+    fleet.run("restore_host", keyops_host="renamed")
+    fleet.approve()
+    fleet.run("restore_host", keyops_host="renamed")
+    assert list_secrets(fleet.path) == secrets
+
+
+def test_another_host_gets_identity_files(fleet):
+    secrets = fleet.adopt(3)
+    other = fleet.world.add_host()
+    path = other.keys_dir / "own.txt"
+    tool("age-keygen", "-o", path)
+    own = list_secrets(path)
+    variables = {**HOST, "keyops_host": other.name, "keyops_key_owner": "host1"}
+    fleet.run("request", **variables, keyops_request_key_ids=fleet.key_ids)
+    items = [{"key_id": key_id, "key": str(path)} for key_id in fleet.key_ids[:2]]
+    into = {"folder": str(other.disk / "out")}
+    fleet.change("recover", **variables, **fleet.approve(), keyops_recover_keys=items, keyops_recover_into=into)
+    assert list_secrets(path) == own + secrets[:2]
+    assert [list_secrets(file) for file in Path(into["folder"]).iterdir()] == [secrets[2:]]
+
+
+def test_a_lost_identity_is_given_up_or_replaced(fleet):
+    secrets = fleet.adopt(3)
+    fleet.host.variables["keyops_keys"].append({"key": fleet.locate(2), "state": "absent"})
+    fleet.lose(secrets[2])
+    fleet.run("provision", check_mode=True)
+    fleet.run("provision")
+    fleet.host.variables["keyops_keys"].pop()
+    fleet.run("provision")
+
+    fleet.lose(secrets[0])
+    fleet.item["lost"] = "replace"
+    fleet.change("provision")
+    assert list_secrets(fleet.path)[1:] == [secrets[1]]
+    fleet.write(b"")
+    fleet.change("provision")
+    assert len(fleet.recipients) == 1
+
+
+def test_retention_removes_only_what_a_rotation_has_replaced(fleet):
+    first = tool("age-keygen")
+    rest = (b"# caf\xe9\n" + PLUGIN + tool("age-keygen")).replace(b"\n", b"\r\n").rstrip()
+    fleet.write(codecs.BOM_UTF8 + first * 2 + rest)
+    screen = fleet.change("archive").screen
+    assert "line 8 is a plugin identity" in screen and "byte order mark" in screen
+    replaced, adopted = fleet.key_ids
+    fleet.run("rotate", keyops_rotate_key_ids=[replaced], keyops_rotate_keep="30d")
+    assert fleet.key_ids[1:] == [replaced, adopted]
+    fleet.world.clock.advance(days=31)
+    fleet.change("rotate", keyops_rotate_keep="30d")
+    assert fleet.key_ids[1:] == [adopted] and fleet.path.read_bytes().endswith(rest)
+    assert not fleet.run("provision").changed
+    assert [row["recoverable"] for row in drill.read_status(fleet.world).values()] == [True] * 3
+
+
+def test_a_file_is_removed_only_if_all_of_it_is_recoverable(fleet):
+    fleet.adopt(2)
+    content = fleet.path.read_bytes()
+    fleet.item["state"] = "absent"
+    secret = tool("age-keygen").splitlines()[2]
+    for line in (secret, b"# " + secret, PLUGIN, b"AGE-SECRET-KEY-PQ-1QQQ"):
+        fleet.write(content + line)
+        fleet.fail("provision", "not archived")
+    fleet.write(content)
+    fleet.change("provision")
+    assert not fleet.path.exists()
+    del fleet.item["state"]
+    fleet.run("provision")
+
+
+def test_one_identity_is_removed_unless_it_is_in_use(fleet):
+    secrets = fleet.adopt(2)
+    item = {"key": fleet.locate(0), "state": "absent"}
+    fleet.host.variables["keyops_keys"].append(item)
+    fleet.fail("provision", "in use")
+    item["key"] = fleet.locate(1)
+    fleet.change("provision")
+    assert list_secrets(fleet.path) == secrets[:1]
+
+
+@pytest.mark.parametrize("index", [0, 1])
+def test_a_stolen_identity_is_removed(fleet, index):
+    secrets = fleet.adopt(2)
+    fleet.run("compromise", keyops_compromised_keys=[fleet.key_ids[index]], keyops_reason="stolen")
+    assert set(secrets) - set(list_secrets(fleet.path)) == {secrets[index]}
+    assert len(fleet.recipients) == 2 - index
+    assert not fleet.run("provision").changed
+
+
+def test_a_host_is_retired_once_every_identity_is_archived(fleet):
+    fleet.adopt(1)
+    fleet.write(fleet.path.read_bytes() + tool("age-keygen") + PLUGIN)
+    assert fleet.locate(1) in [row["place"] for row in fleet.audit()]
+    fleet.fail("retire_host", fleet.locate(1), **HOST)
+    fleet.run("archive")
+    assert "plugin identity" in fleet.run("retire_host", **HOST).screen
+    assert not list_secrets(fleet.path) and PLUGIN in fleet.path.read_bytes()
+
+
+def test_a_shared_identity_is_not_split_unasked(fleet):
+    fleet.adopt(1)
+    other = fleet.world.add_host()
+    other.variables["keyops_keys"] = [{**fleet.item, "key": shutil.copy(fleet.path, other.keys_dir)}]
+    fleet.run("provision")
+    key_ids = fleet.key_ids
+    fleet.fail("rotate", "is also in use on host2", keyops_rotate_key_ids=key_ids)
+    fleet.item["split_shared"] = True
+    fleet.run("rotate", keyops_rotate_key_ids=key_ids, keyops_hosts="host1")
+    fleet.fail("rotate", "which now has a new key", keyops_rotate_key_ids=key_ids)
+
+
+def test_bad_input_is_refused_before_anything_changes(fleet):
+    options = {
+        "passphrase": "correct horse",
+        "request": {"path": "/a.csr"},
+        "certificate": "/a.pem",
+        "pin": "123456",
+        "usage": "signature",
+        "algorithm": "ec-p256",
+        "regenerate": "always",
+    }
+    for name, value in options.items():
+        fleet.fail("provision", f"{name}: ", keyops_keys=[{**fleet.item, name: value}])
+    fleet.fail("provision", "not on a token", keyops_keys=[{**fleet.item, "key": "pkcs11:token=a;object=b"}])
+
+    content = tool("age-keygen")
+    fleet.write(content)
+    fleet.fail("provision", "set format: age", keyops_keys=[{"key": str(fleet.path), "usage": "key_agreement"}])
+    files = {
+        tool("age", "-r", fleet.recipients[0], data=content): "age --decrypt",
+        content[:-2]: "line 3 is not a valid",
+        PLUGIN: "no identity that can be archived",
+    }
+    for content, text in files.items():
+        fleet.write(content)
+        fleet.fail("provision", text)
+
+
+def prepare_rotation(fleet):
+    fleet.adopt(1)
+    return Run("rotate", {"keyops_rotate_key_ids": fleet.key_ids}), 2
+
+
+def prepare_retention(fleet):
+    fleet.adopt(1)
+    fleet.run("rotate", keyops_rotate_key_ids=fleet.key_ids)
+    fleet.world.clock.advance(days=2)
+    return Run("rotate", {"keyops_rotate_keep": "1d"}), 1
+
+
+def prepare_recovery(fleet):
+    fleet.lose(fleet.adopt(2)[0])
+    fleet.run("request", **HOST)
+    return Run("recover", HOST | fleet.approve()), 2
+
+
+def prepare_generation(_fleet):
+    return Run("provision"), 1
+
+
+@pytest.mark.parametrize("kind", ["kill", "second_run"])
+@pytest.mark.parametrize("prepare", [prepare_generation, prepare_rotation, prepare_retention, prepare_recovery])
+def test_a_run_is_interrupted_at_every_point(fleet, tmp_path, prepare, kind):
+    fleet.world.variables = {"keyops_issuer": {}}
+    run, count = prepare(fleet)
+    kept = list_secrets(fleet.path)[:1]
+    shutil.copytree(fleet.world.directory, tmp_path / "start")
+    for number in itertools.count(1):
+        shutil.rmtree(fleet.world.directory)
+        shutil.copytree(tmp_path / "start", fleet.world.directory)
+        fault = Fault(kind, number)
+        fault.play(playbooks.play, fleet.world, run)
+        if not fault.has_struck:
+            break
+        assert set(kept) <= set(list_secrets(fleet.path))
+        fleet.run(run.playbook, **run.variables)
+        assert len(tool("age-keygen", "-y", fleet.path).split()) == count
+        assert not fleet.run("provision").changed
+        assert list(fleet.path.parent.iterdir()) == [fleet.path]
+    assert number > 2
