@@ -61,7 +61,8 @@ def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
 def is_in_use(vault: Vault, host: str, item: KeyItem, revisions: Sequence[Record]) -> bool:
     """Return whether a recovered identity was the first of the file to which it returns, and must be so again.
 
-    Of the file's identities that were archived as its first, that is the one whose location was noted last.
+    Of the file's identities that were its first when they were first archived, that is the newest. Later records do
+    not count, because an old identity is the first while the one in use is lost.
     """
     location = location_notes.normalize(age_locations.locate(item["key"], item["key_id"]))
     expected = location_notes.find_expected(vault, host)
@@ -70,7 +71,7 @@ def is_in_use(vault: Vault, host: str, item: KeyItem, revisions: Sequence[Record
 
     key_ids = list(age_locations.select(expected, [age_locations.get_file(location)]).values())
     archives = records.read_valid(vault, key_ids)
-    for key_id in reversed(key_ids):
-        if archives[key_id] and archives[key_id][-1].place.endswith(age_locations.FIRST):
-            return key_id == item["key_id"]
-    return False
+    first_records = [archives[key_id][0] for key_id in key_ids if archives[key_id]]
+    candidates = [record for record in first_records if record.place.endswith(age_locations.FIRST)]
+    candidates.sort(key=lambda record: record.created)  # within one second, the order of the notes decides
+    return bool(candidates) and candidates[-1].key_id == item["key_id"]

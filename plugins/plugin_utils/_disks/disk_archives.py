@@ -56,6 +56,7 @@ def build_item(row: FactsRow) -> KeyItem:
         key=row["key"],
         passphrase=None,
         pin=None,
+        format=None,
         usage=_USAGE,
         certificates=[],
         certificate=None,

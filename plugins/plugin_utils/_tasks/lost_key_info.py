@@ -16,6 +16,7 @@ inventory is never inferred: its keys would be copied to a second machine, only 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
@@ -57,6 +58,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     history: dict[str, list[str]] = {}
     if has_requested_locations and not_lost:
         history = _read_history(task.vault, task.host, not_lost)  # 3
+        removed_identities = {key: key_ids[0] for key, key_ids in history.items() if key not in not_lost}
+        if removed_identities:  # the path of an age identity file in which nothing is expected any longer
+            places = _expand_identity_files(locations, removed_identities)
+            return run(replace(task, params={**task.params, "places": places}))
 
     states: list[protocol.KeyState] = []
     for location, row in zip(locations, reply.results):
@@ -262,7 +267,7 @@ def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, lis
         location = location_notes.normalize(revision.place)
         if age_locations.is_identity(location):
             location = age_locations.locate(location, revision.key_id)
-        if location in locations:
+        if location in locations or age_locations.get_file(location) in locations:
             times_by_location.setdefault(location, {})[revision.key_id] = revision.created
 
     history = {}

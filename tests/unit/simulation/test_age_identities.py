@@ -239,7 +239,10 @@ def test_a_file_is_removed_only_if_all_of_it_is_recoverable(fleet):
     fleet.change("provision")
     assert not fleet.path.exists()
     del fleet.item["state"]
-    fleet.run("provision")
+    fleet.run("provision", check_mode=True)  # nothing counts as lost
+    fleet.run("request", **HOST, keyops_request_places=str(fleet.path))
+    fleet.run("recover", **HOST, **fleet.approve())
+    assert list_secrets(fleet.path) == content.splitlines()[2::3]
 
 
 def test_one_identity_is_removed_unless_it_is_in_use(fleet):
