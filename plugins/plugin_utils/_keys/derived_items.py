@@ -75,7 +75,7 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
 
 def build_request_item(row: Mapping[str, Any], items: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
     """Return the item of recovery_request for a lost key, which ``row`` of lost_key_info describes."""
-    return {"key_id": row["key_id"], "key": row["key"], **find_recovery_options(row["key"], items)}
+    return {**find_recovery_options(row["key"], items), "key_id": row["key_id"], "key": row["key"]}
 
 
 def select_protection(item: Mapping[str, Any]) -> dict[str, Any]:
