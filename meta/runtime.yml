@@ -83,6 +83,8 @@ action_groups:
   # The modules that take the option `vault`.
   vault:
     - private_key
+    - private_key_info
+    - disk_keys
     - signed_certificates
     - revoked_certificates
     - issuer_revocation

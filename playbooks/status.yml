@@ -38,9 +38,11 @@
       keyops.lifecycle.inventory_check:
       when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail if a key is not recoverable
+    - name: Fail if a key is not recoverable, or a volume has lost its protection
       ansible.builtin.fail:
         msg: >-
           {{ __keyops_status.status.stale
-             or __keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today. The status above says why, and what to do next.' }}
-      when: __keyops_status.not_recoverable > 0 or __keyops_status.status.stale is not none
+             or (__keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today.' if __keyops_status.not_recoverable
+                 else __keyops_status.unprotected_volumes ~ ' volume(s) have no working disk key.')
+                ~ ' The status above says why, and what to do next.' }}
+      when: __keyops_status.not_recoverable > 0 or __keyops_status.unprotected_volumes > 0 or __keyops_status.status.stale is not none

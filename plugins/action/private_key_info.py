@@ -6,8 +6,16 @@
 
 from __future__ import annotations
 
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
 
 
@@ -15,4 +23,21 @@ class ActionModule(LifecycleAction):
     """Report public information and usage evidence for private keys."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
+    only_reads_vault = True
+
+    def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
+        """Open the vault only for ``volumes``: one from ``module_defaults`` may not exist yet."""
+        if self._user_options.get("volumes") is None:
+            return None
+        return super()._open_vault(name, options)
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        volumes = task.params["volumes"]
+        name = volumes["declared_as"] if volumes else None
+        if not name or not self._variables.get(name):
+            return run(task)
+
+        # Credentials are not evaluated, because an auditor may not have them.
+        items = VariableScope(self._templar, self._variables).read_items(name, ("device", "retired"))
+        validated, _warnings = validation.read({name: _options.DISKS["disks"]}, {name: items})
+        return run(task, validated[name])

@@ -18,8 +18,8 @@ description:
   - It also names the hosts and keys that failed, and has each key's outcome and its certificate's expiry time after a
     rotation.
   - Only numbers, key references and one digest are read from the results of M(keyops.lifecycle.key_archive),
-    M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.rotated_keys) and M(keyops.lifecycle.lifecycle_log_info).
-    Tasks with C(no_log) are not counted.
+    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.rotated_keys) and
+    M(keyops.lifecycle.lifecycle_log_info). Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).
 options:

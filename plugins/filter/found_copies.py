@@ -62,6 +62,7 @@ def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Col
             "not_looked_at": search.get("not_looked_at", []),
             "results": _select(search.get("results", []), [*key_ids, None]),
             "certificates": _select(search.get("certificates", []), list(key_ids)),
+            "volumes": search.get("volumes"),
         }
     return found
 

@@ -60,6 +60,12 @@ not_recoverable:
   description: Number of keys that are neither recoverable nor destroyed; with O(find), among those that match.
   returned: success
   type: int
+unprotected_volumes:
+  description:
+    - Number of LUKS volumes whose disk key is stale or not recoverable; with O(find), among the keys that match.
+  returned: success
+  type: int
+  version_added: 1.1.0
 status:
   description: The summary of the whole vault, in the format C(keyops-status/1) of C(docs/reference/status.md).
   returned: success

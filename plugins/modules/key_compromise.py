@@ -104,6 +104,10 @@ fleet:
   returned: success
   type: list
   elements: str
+devices:
+  description: By host, the devices of the stolen disk keys. O(found) must have their headers.
+  returned: success
+  type: dict
 affected_hosts:
   description: The hosts in O(found) that have a stolen key, or on which a rotation has replaced one.
   returned: success

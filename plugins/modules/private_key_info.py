@@ -185,6 +185,25 @@ options:
     type: list
     elements: path
     default: []
+  volumes:
+    description:
+      - Read the headers of LUKS volumes, which needs no passphrase and changes nothing.
+      - With O(vault), the volumes that have a disk key of this host are included. Nothing else uses O(vault).
+    type: dict
+    version_added: 1.1.0
+    suboptions:
+      devices:
+        description: Paths of devices or image files, or C(UUID=...).
+        type: list
+        elements: str
+        default: []
+      declared_as:
+        description:
+          - The name of a variable in the form of C(keyops_disks). Only C(device) and C(retired) are evaluated.
+        type: str
+      crypttab:
+        description: A file in the format of C(/etc/crypttab). Its plain, swap and temporary volumes are skipped.
+        type: path
   spool:
     description:
       - Whether to store the rows in a temporary file on the controller for M(keyops.lifecycle.fleet_audit), instead of
@@ -196,6 +215,7 @@ options:
     type: bool
     default: false
 extends_documentation_fragment:
+  - keyops.lifecycle.vault
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes.info
@@ -831,6 +851,14 @@ searched:
           value.
       type: bool
       returned: always
+volumes:
+  description:
+    - For M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.key_compromise).
+    - Each item of C(headers) has C(device), C(state) (V(luks2), V(luks1), V(not_luks), V(absent) or V(unreadable)),
+      C(problem) and C(uuid). Other members may change.
+  returned: with O(volumes)
+  type: dict
+  version_added: 1.1.0
 not_looked_at:
   description:
     - Everything that was skipped but could have revealed a key or its usage, one sentence each.
@@ -855,6 +883,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
 ARGUMENT_SPEC = {
+    **_options.VAULT,
     **_options.STATE_DIR,
     **_options.INSPECTED_KEYS,
     "search": {
@@ -887,6 +916,14 @@ ARGUMENT_SPEC = {
         "options": _options.TOKEN,
     },
     "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
+    "volumes": {
+        "type": "dict",
+        "options": {
+            "devices": {"type": "list", "elements": "str", "default": []},
+            "declared_as": {"type": "str"},
+            "crypttab": {"type": "path"},
+        },
+    },
     "spool": {"type": "bool", "default": False},
 }
 

@@ -46,7 +46,7 @@ def first(world: PlantedFleet) -> str:
 def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
     assert world.list_findings() == sorted(world.expected)
     # Tokens are in test_audit_tokens.py: these hosts have none. No host lies here, has lost a key, or asks for one.
-    # Agents prove nothing. Banned and returned keys are in test_compromise.py.
+    # Agents prove nothing. Banned and returned keys are in test_compromise.py, and volumes in test_disk_audit.py.
     assert {kind.id for kind in finding_kinds.KINDS} - {kind for kind, *dummy in world.expected} == {
         "KL025",
         "KL030",
@@ -64,6 +64,9 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL042",
         "KL043",
         "KL044",
+        "KL045",
+        "KL046",
+        "KL047",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

@@ -38,6 +38,7 @@ def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> Non
         "ansible.builtin.include_role": {"name": "keyops.lifecycle.audit"},
         "vars": {
             "keyops_audit_tokens": audited,
+            "keyops_audit_crypttab": "",
             "keyops_audit_paths": [str(tmp_path / "keys")],
             "keyops_state_dir": state,
             "keyops_audit_dir": str(tmp_path / "audit"),

@@ -65,6 +65,7 @@ class Fleet:
             host: {
                 "keyops_keys": items,
                 "keyops_state_dir": f"{self.directory}/{host}/state",
+                "keyops_audit_crypttab": "",
                 "keyops_audit_paths": [f"{self.directory}/{host}"],
             }
             for host, items in keys.items()

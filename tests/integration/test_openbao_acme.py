@@ -37,6 +37,7 @@ def test_issue_rotate_revoke(tmp_path: Path) -> None:
             "keyops_keys": keys,
             "keyops_issuer": {"acme": {**settings, "dns_tasks": dns.write_tasks(tmp_path)}},
             "keyops_state_dir": str(tmp_path / "state"),
+            "keyops_audit_crypttab": "",
             "keyops_audit_paths": [str(folder)],
         }
 

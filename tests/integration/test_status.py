@@ -56,6 +56,7 @@ def test_the_audit_waits_for_a_slow_host_under_the_strategy_free(tmp_path):
     hosts = {"a": {"ansible_python_interpreter": sys.executable}, "b": {"ansible_python_interpreter": str(slow)}}
     common = {
         "ansible_connection": "local",
+        "keyops_audit_crypttab": "",
         "keyops_audit_paths": [f"{tmp_path}/keys"],
         "keyops_state_dir": f"{tmp_path}/state",
     }

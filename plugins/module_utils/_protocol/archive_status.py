@@ -163,6 +163,24 @@ class CertificateSummary(TypedDict):
     unrecorded_hosts: list[str]
 
 
+class VolumeRow(TypedDict):
+    """A LUKS volume of a host, as a run last saw it."""
+
+    host: str
+    uuid: str
+    device: str
+    key_id: str | None
+    state: str
+    detail: str
+
+
+class VolumeSummary(TypedDict):
+    """The number of volumes in each state, and the first few that need attention."""
+
+    counts: dict[str, int]
+    examples: list[VolumeRow]
+
+
 class Status(TypedDict):
     """The return value ``status``, in the format ``keyops-status/1``."""
 
@@ -172,6 +190,7 @@ class Status(TypedDict):
     stale: str | None
     counts: KeyCounts
     certificates: CertificateSummary
+    disks: VolumeSummary
     unfinished_departures: list[str]
     not_recoverable: list[TallyRow]
     written_off: list[TallyRow]
@@ -246,3 +265,5 @@ class Row(KeyRow):
 
     certificates: list[CertificateRow]
     history: list[HistoryRow]
+    #: For a disk key: ``valid``, ``not_checked``, ``stale``, ``former`` or ``untested``.
+    keyslot: str | None

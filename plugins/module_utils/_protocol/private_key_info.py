@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import TYPE_CHECKING, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ErrorRow,
@@ -18,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descrip
     UsageDescription,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
 
 #: Values of ``container``. AGE_EMBEDDED is an age identity in a comment, or in a file that is not an identity file.
 AGE = "age"
@@ -70,6 +73,14 @@ class SearchOptions(TypedDict):
     passphrases: list[PassphraseItem]
 
 
+class VolumeOptions(TypedDict):
+    """The option ``volumes``."""
+
+    devices: list[str]
+    declared_as: str | None
+    crypttab: str | None
+
+
 class Options(StateDirOptions):
     """The module's options."""
 
@@ -77,6 +88,7 @@ class Options(StateDirOptions):
     search: SearchOptions | None
     tokens: list[TokenItem]
     authorized_keys: list[str]
+    volumes: VolumeOptions | None
     spool: bool
 
 
@@ -277,8 +289,16 @@ class ProposalRow(TypedDict):
     protection: str | None
 
 
+class Volumes(TypedDict):
+    """The host's part of the return value ``volumes``."""
+
+    headers: list[Volume]
+    #: The devices among them that crypttab lists.
+    crypttab: list[str]
+
+
 class ReturnValues(TypedDict, total=False):
-    """The return values other than ``results``. All except ``not_looked_at`` require the option ``search``."""
+    """The return values other than ``results``. All except the last two require the option ``search``."""
 
     certificates: list[CertificateRow]
     certificate_requests: list[RequestRow]
@@ -290,6 +310,7 @@ class ReturnValues(TypedDict, total=False):
     kept_files: list[KeptFileRow]
     installed_certificates: list[InstalledCertificateRow]
     proposals: list[ProposalRow]
+    volumes: Volumes
     not_looked_at: list[str]
 
 

@@ -10,6 +10,7 @@
 4. With ``search``, list the files that this collection keeps on purpose (kept_files.py), and the validity of the named
    keys' certificates.
 5. With ``search.propose``, describe each key that was found as an item of ``keyops_keys`` (proposals.py).
+6. With ``volumes``, read LUKS headers.
 
 Results contain only public facts. An unreadable key does not fail the task, because finding such keys is its purpose.
 """
@@ -150,10 +151,30 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     if searched and search_options and search_options.get("propose"):
         extra["proposals"] = _build_proposals(searched, gathered, state_dir, problems)
 
+    # 6
+    volume_options = params.get("volumes")
+    if volume_options:
+        extra["volumes"] = _inspect_volumes(volume_options, problems)
+
     problems += receipt_problems
     problems += gathered.not_looked_at
     extra["not_looked_at"] = list(dict.fromkeys(problems))
     return FlowResult(False, results, extra=extra)
+
+
+def _inspect_volumes(options: protocol.VolumeOptions, problems: list[str]) -> protocol.Volumes:
+    """Return the headers of the named devices and of those in crypttab."""
+    # Imported here, because only audits and incidents need it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import crypttab
+
+    listed = crypttab.list_headers(options["crypttab"], problems) if options["crypttab"] else []
+    devices = dict.fromkeys(options["devices"] + listed)
+    if not devices:
+        return {"headers": [], "crypttab": []}
+
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+
+    return {"headers": [headers.inspect(device) for device in devices], "crypttab": listed}
 
 
 def _inspect_named_keys(

@@ -21,6 +21,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.rotation_statistics import (
     RotatedKey,
+    read_disk_outcomes,
     read_rotated_keys,
 )
 
@@ -28,6 +29,7 @@ FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"
 PROVISION = "keyops.lifecycle.provisioned_keys"
 ROTATE = "keyops.lifecycle.rotated_keys"
+DISKS = "keyops.lifecycle.disk_keys"
 LOG = "keyops.lifecycle.lifecycle_log_info"
 
 
@@ -67,14 +69,14 @@ class Statistics:
 
     def take_keys(self, host: str, action: str, result: Mapping[str, Any], check_mode: bool) -> bool:
         """Record which of a host's keys a task or loop has rotated or failed for; return whether its module does so."""
-        if action not in (ARCHIVE, PROVISION, ROTATE):
+        if action not in (ARCHIVE, PROVISION, DISKS, ROTATE):
             return False
         loop_results = [row for row in _list_rows(result) if "ansible_loop_var" in row]
         for task_result in loop_results or [result]:
             if action == ROTATE:
                 self._record_rotation(host, task_result, check_mode)
             elif task_result.get("failed"):
-                self._update_failed_keys(host, _list_failed_keys(task_result))
+                self._update_failed_keys(host, _list_failed_keys(action, task_result))
         return True
 
     def _record_rotation(self, host: str, result: Mapping[str, Any], check_mode: bool) -> None:
@@ -98,7 +100,7 @@ class Statistics:
 
         Return False, and count nothing, unless the module ``action`` archives keys or verifies the event log.
         """
-        if action not in (ARCHIVE, PROVISION, LOG):
+        if action not in (ARCHIVE, PROVISION, DISKS, LOG):
             return False
         rows = result.get("results")
         items = rows if isinstance(rows, list) else []
@@ -111,13 +113,20 @@ class Statistics:
             archived = result.get("archived")
             if isinstance(archived, Mapping) and not archived.get("skipped"):
                 self.take(ARCHIVE, archived, {"keys": options.get("archive")}, check_mode)
+            self._count_disks(result.get("disks"), check_mode)
+        elif action == DISKS and items:
+            self._count_disks(items, check_mode)
         elif items:
             for row in items:
                 self._count(_classify(row, check_mode))
         elif result.get("failed") or result.get("unreachable"):
-            wanted = options.get("keys")
+            wanted = options.get("disks" if action == DISKS else "keys")
             self._count("pending", len(wanted) if isinstance(wanted, list) else 0)
         return True
+
+    def _count_disks(self, rows: object, check_mode: bool) -> None:
+        for outcome in read_disk_outcomes(rows, check_mode).values():
+            self._count({"rotated": "archived", "unchanged": "present"}.get(outcome, "pending"))
 
     def _count(self, outcome: str, keys: int = 1) -> None:
         """Add a number of keys to the count of one outcome: archived, present, refused or pending."""
@@ -156,9 +165,11 @@ def _list_rows(result: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [row for row in rows if isinstance(row, Mapping)]
 
 
-def _list_failed_keys(result: Mapping[str, Any]) -> list[str]:
-    """Return the keys that a failed result of key_archive or provisioned_keys is known to be about."""
+def _list_failed_keys(action: str, result: Mapping[str, Any]) -> list[str]:
+    """Return the keys that a failed result of key_archive, disk_keys or provisioned_keys is known to be about."""
     keys = [row.get("key") for row in _list_rows(result) if row.get("refusal")]
+    disks = read_disk_outcomes(result.get("results" if action == DISKS else "disks"), check_mode=False)
+    keys += [device for device, outcome in disks.items() if outcome == "failed"]
     for member in ("failed_keys", "lost_keys"):
         if isinstance(result.get(member), (list, Mapping)):
             keys.extend(result[member])

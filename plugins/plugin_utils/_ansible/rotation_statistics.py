@@ -44,7 +44,26 @@ def read_rotated_keys(result: Mapping[str, Any], check_mode: bool) -> dict[str, 
         is_masked = expiry_text is not None and expires is None
         outcome = _read_outcome(outcomes.get(key), check_mode)
         keys[str(key)] = RotatedKey(outcome=outcome, expires=expires, is_masked=is_masked)
+    for device, outcome in read_disk_outcomes(result.get("disks"), check_mode).items():
+        keys[device] = RotatedKey(outcome=outcome, expires=None, is_masked=False)
     return keys
+
+
+def read_disk_outcomes(rows: object, check_mode: bool) -> dict[str, str]:
+    """Return the outcome of each disk that is not retired, by device. A new key counts as a rotation."""
+    if not isinstance(rows, list):
+        return {}
+    outcomes = {}
+    for row in rows:
+        if not isinstance(row, Mapping) or row.get("state") == "retired":
+            continue
+        outcome = "unchanged"
+        if row.get("error"):
+            outcome = "failed"
+        elif row.get("action") in ("enrolled", "replaced"):
+            outcome = "due" if check_mode else "rotated"
+        outcomes[str(row.get("key"))] = outcome
+    return outcomes
 
 
 def _read_outcome(row: object, check_mode: bool) -> str:

@@ -23,6 +23,7 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
@@ -179,11 +180,13 @@ def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:
 def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
     """Return, by host and by path or PKCS#11 URI, the ID of the key that was most recently archived from there.
 
-    PKCS#12 files, and keys that were removed from the host on purpose, are omitted.
+    PKCS#12 files, disk keys, and keys that were removed from the host on purpose, are omitted.
     """
     latest: dict[tuple[str, str], Record] = {}
     for revision in records.iterate_all_valid(vault):
         if reference.is_pkcs12(revision.place):  # a PKCS#12 file is only a copy
+            continue
+        if is_disk(revision.place):  # no file is expected
             continue
         location = normalize(revision.place)
         if age_locations.is_identity(location):

@@ -34,7 +34,7 @@ def find_past_retention(
     """Yield a finding for each archived key whose retention period (the rule ``archive_retention``) has expired.
 
     The period starts when the key's last certificate expires or, without a certificate, when the key was archived.
-    Keys that a host still has, and keys that were destroyed, are skipped.
+    Keys that a host still has, disk keys in use, and keys that were destroyed, are skipped.
     """
     if not policy:
         return
@@ -42,7 +42,8 @@ def find_past_retention(
     for key_id, revisions in vault.records.items():
         latest = revisions[-1]
         rule = policy.get_rules(latest.usage).get("archive_retention")
-        if not rule or key_id in live_key_ids or (key_id, latest.number) in vault.incomplete:
+        is_in_use = key_id in live_key_ids or key_id in vault.disk_keys_in_use
+        if not rule or is_in_use or (key_id, latest.number) in vault.incomplete:
             continue
 
         expiry_times = []

@@ -33,6 +33,7 @@ class Part:
 
 
 _REPLACE = Part("generate a new key", "replace_key", {"key_id": "{key_id}"})
+_ENROL = Part("run the playbook provision", "run", {"playbook": "provision"})
 _ARCHIVE = {"playbook": "archive"}
 _ROTATE = {"playbook": "rotate", "keyops_rotate_key_ids": "{key_id}"}
 _COMPROMISE = {"playbook": "compromise", "keyops_compromised_keys": "{key_id}", "keyops_reason": "REASON"}
@@ -61,6 +62,8 @@ PARTS = {
     kinds.AGENT_UNAVAILABLE: (Part("replace the agent", "replace_agent", {"agent": "{place}"}),),
     kinds.KEY_BANNED: (Part("Run the playbook compromise with its key ID", "run", _COMPROMISE),),
     kinds.KEY_RETURNED: (Part("rotate it again by its key ID", "run", _ROTATE),),
+    kinds.DISK_KEY_STALE: (_ENROL,),
+    kinds.VOLUME_UNPROTECTED: (_ENROL,),
 }
 
 

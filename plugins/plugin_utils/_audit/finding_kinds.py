@@ -410,6 +410,36 @@ KEY_RETURNED = Kind(
     title="Rotated key that is back in use",
     remedy="Find out what brought it back, such as a restore of files, and rotate it again by its key ID.",
 )
+DISK_KEY_STALE = Kind(
+    id="KL045",
+    slug="disk-key-stale",
+    severity="high",
+    title="Disk key whose keyslot has changed",
+    remedy=(
+        "Find out what changed the header. List the volume in keyops_disks with passphrase or key_file, or with "
+        "retired: true if it no longer exists, and run the playbook provision."
+    ),
+)
+VOLUME_UNPROTECTED = Kind(
+    id="KL046",
+    slug="volume-unprotected",
+    severity="medium",
+    title="LUKS volume without an archived recovery key",
+    remedy=(
+        "List the volume in keyops_disks with passphrase or key_file, and run the playbook provision. If its data "
+        "needs no recovery, accept this finding."
+    ),
+)
+VOLUME_NOT_CHECKED = Kind(
+    id="KL047",
+    slug="volume-not-checked",
+    severity="low",
+    title="LUKS volume that was not checked",
+    remedy=(
+        "Attach the device, install cryptsetup, and run the audit again as root. If the volume no longer exists, "
+        "remove it from crypttab, and set retired: true in keyops_disks."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 
@@ -202,6 +203,7 @@ class ObservedHost:
         search_incomplete: Whether a limit stopped the search early.
         problem: The reason why facts are missing, or None.
         missing_keys: The locations of the keys that the host's ``keyops_keys`` lists but that do not exist.
+        volumes: Its LUKS headers, if it has reported them. Their text is not escaped.
     """
 
     name: str
@@ -214,6 +216,7 @@ class ObservedHost:
     search_incomplete: bool = False
     problem: str | None = None
     missing_keys: tuple[str, ...] = ()
+    volumes: VolumeReport | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,6 +241,7 @@ class ObservedVault:
         banned: The IDs of the keys that were reported as compromised.
         departed: The IDs of the keys whose owners have left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
+        disk_keys_in_use: The IDs of the disk keys that a volume depends on.
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -256,6 +260,7 @@ class ObservedVault:
     banned: frozenset[str] = frozenset()
     departed: frozenset[str] = frozenset()
     replacements: frozenset[str] = frozenset()
+    disk_keys_in_use: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

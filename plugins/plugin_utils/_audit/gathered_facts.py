@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ObservedReceipt,
     ObservedValidity,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")
@@ -211,6 +212,7 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
     cut_short = reader.read(_is_search_incomplete, result.get("searched"))
     absent = reader.read_rows("results", _read_absent_key)
+    volumes = reader.read(volume_reports.parse, result.get("volumes"))
     return ObservedHost(
         name=name,
         keys=tuple(keys),
@@ -222,6 +224,7 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
         search_incomplete=bool(cut_short),
         problem=reader.problem,
         missing_keys=tuple(absent),
+        volumes=volumes,
     )
 
 

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -61,6 +62,10 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
             continue
 
         record = assessed.key.revisions[-1]
+        if assessed.key.disk_record:
+            exposure = stolen_disk_keys.describe_exposure(survey, key_id)
+            yield f"disk key {key_id[:16]} ({record.host}:{record.place}): {exposure}"
+            continue
         recoverability = _RECOVERABLE.format(key_id) if assessed.is_recoverable else "Today's agents CANNOT recover it"
         yield (
             f"key {key_id[:16]} of {record.key_owner} ({record.host}:{record.place}): the thief can decrypt all data "

@@ -16,10 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -158,6 +160,7 @@ class SearchResult:
         omissions: A message for each path that was not searched.
         problem: Why the search is incomplete, or None.
         failure: The error from replacing the host's keys, or an empty string.
+        headers: The LUKS headers that were asked for.
     """
 
     keys: tuple[FoundKey, ...] = ()
@@ -165,6 +168,7 @@ class SearchResult:
     omissions: tuple[str, ...] = ()
     problem: str | None = None
     failure: str = ""
+    headers: tuple[Volume, ...] = ()
 
     def list_certificates(self, host: str, key_ids: Collection[str]) -> list[KnownCertificate]:
         """Return the certificates of these keys that the search of the host found."""
@@ -187,14 +191,16 @@ def parse_search_result(result: object) -> SearchResult:
         keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"])
         certificates = tuple(row["content"] for row in result["certificates"])
         omissions = tuple(map(str, result["not_looked_at"]))
-    except (KeyError, TypeError, FormatError):
+        volumes = volume_reports.parse(result.get("volumes"))
+    except (KeyError, TypeError, ValueError, FormatError):
         return SearchResult(problem="its answer is malformed")
 
     problem = None
     if not result["searched"].get("complete"):
         problem = "its search reached a limit; raise keyops_audit_search"
     failure = _collapse_whitespace(result.get("failure") or "")
-    return SearchResult(keys, certificates, omissions, problem, failure[:500])
+    headers = tuple(volumes.headers.values()) if volumes else ()
+    return SearchResult(keys, certificates, omissions, problem, failure[:500], headers)
 
 
 def _parse_key_row(row: Any) -> FoundKey:

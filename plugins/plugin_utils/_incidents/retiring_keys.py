@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
@@ -162,6 +163,15 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
             lines.append(
                 f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}"
             )
+    return lines
+
+
+def describe_volumes(survey: Survey, host: str) -> list[str]:
+    """Return a line for each of a host's volumes that has a disk key."""
+    lines = []
+    for note in slot_notes.find_current(survey.slot_notes.get(host, ())).values():
+        state = f"is STALE: {note.problem}" if note.state == slot_notes.STALE else f"stays in keyslot {note.slot}"
+        lines.append(f"{host}:{note.device} (UUID {note.uuid}): the disk key {note.key_id[:16]} {state}")
     return lines
 
 

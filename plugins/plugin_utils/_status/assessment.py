@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import FrozenKey
@@ -69,6 +70,13 @@ class ArchivedKey:
     write_off: str | None = None
     superseded: frozenset[int] = frozenset()
     is_host_retired: bool = False
+
+    @property
+    def disk_record(self) -> Record | None:
+        """The record that names the key's volume and host, or None if it is not a disk key."""
+        if self.revisions and locations.is_disk(self.revisions[0].place):
+            return self.revisions[0]
+        return None
 
     def is_host_missing(self, hosts: Collection[str]) -> bool:
         """Return whether the key's host has left the inventory without being retired."""

@@ -53,7 +53,7 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
         return Cause(
-            text, f"Restore the vault from a backup. {_advise_archiving()} {_advise_write_off()}", is_final=True
+            text, f"Restore the vault from a backup. {_advise_archiving(key)} {_advise_write_off()}", is_final=True
         )
 
     if key.freeze and assessment.is_beyond_recovery(key, roster):
@@ -68,7 +68,10 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     return _explain_missing_quorum(assessed.routes[0], key, roster)
 
 
-def _advise_archiving() -> str:
+def _advise_archiving(key: ArchivedKey) -> str:
+    if key.disk_record:
+        enrol = offer("For disk keys in use, the playbook archive enrols new ones", "run", playbook="archive")
+        return f"{enrol}, if keyops_disks has a credential. That does not make the old ones recoverable."
     archive = offer("For keys that are still on their hosts, run the playbook archive.", "run", playbook="archive")
     return f"{archive} {advise_declaring()}"
 
@@ -95,16 +98,18 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
     if route.can_reach_quorum and route.is_superseded:
         names = ", ".join(route.reachable)
         rescue = offer("Recover the others to a host, and archive them again", "archive_again")
+        if key.disk_record:
+            rescue = "Without a credential, recover the old key, and use it as key_file"
         unavailable = offer("If they are unavailable, list them in the group's lost and successors.", "replace_agent")
         approvers = f"the playbook agents also asks {names} to approve that, because their old shares still exist"
-        return Cause(f"{text} ({reasons})", f"{_advise_archiving()} {rescue}: {approvers}. {unavailable}")
+        return Cause(f"{text} ({reasons})", f"{_advise_archiving(key)} {rescue}: {approvers}. {unavailable}")
     if route.can_reach_quorum:
-        remedy = f"{explain_handover(route.reachable)} {_advise_archiving()}"
+        remedy = f"{explain_handover(route.reachable)} {_advise_archiving(key)}"
         return Cause(f"{text} ({reasons})", remedy, route.reachable)
 
     restore = "Have the missing agents restore their keys and prove them."
     replace = offer("enrol new agents, and replace any lost ones that the inventory still lists", "replace_agent")
-    remedy = f"{restore} If they cannot, {replace}. {_advise_archiving()} {_advise_write_off()}"
+    remedy = f"{restore} If they cannot, {replace}. {_advise_archiving(key)} {_advise_write_off()}"
     return Cause(f"{text} ({reasons})", remedy, is_final=True)
 
 

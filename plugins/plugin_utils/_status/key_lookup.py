@@ -11,6 +11,7 @@ import re
 import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
@@ -21,7 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import volume_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.status_data import list_causes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -80,12 +83,14 @@ def _get_archive_time(assessed: Recoverability) -> str:
 
 
 def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> set[str]:
-    """Return the owners, hosts and e-mail addresses by which an archived key can be found."""
+    """Return the owners, hosts, volumes and e-mail addresses by which an archived key can be found."""
     names = set()
     for revision in key.revisions:
         for name in (revision.key_owner, revision.host, key.new_host):
             if name:
                 names.add(name)
+    if key.disk_record:
+        names.update((key.disk_record.place, locations.read_uuid(key.disk_record.place)))
     for certificate in certificates:
         names.update(certificate["email"])
     return names
@@ -195,6 +200,18 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
         row["holders"] = [agent.name for agent in best.holders]
         row["proven"] = [agent.name for agent in best.proven]
     return row
+
+
+def describe_keyslot(survey: Survey, key: ArchivedKey) -> str | None:
+    """Return the state of a disk key's slot at its last check, or None for other keys."""
+    if not key.disk_record:
+        return None
+    note = survey.find_slot_note(key.disk_record)
+    if note is None:
+        return volume_states.UNTESTED
+    if note.state == slot_notes.VALID and not note.is_checked:
+        return volume_states.NOT_CHECKED
+    return note.state
 
 
 def read_histories(vault: Vault, key_ids: Collection[str]) -> dict[str, list[HistoryRow]]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 import json
 import shlex
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -21,7 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states, explanations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+    certificate_states,
+    explanations,
+    volume_states,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: How long before an agent's certificate expires its renewal is due.
@@ -51,6 +55,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
 
     steps = list(_recommend_for_keys(survey))
+    steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_departures(status)
     steps += _recommend_for_certificates(status["certificates"])
@@ -104,6 +109,22 @@ def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
     if lost_agents:
         names = ", ".join(sorted(lost_agents))
         yield _ask_agents(f"Have the other agents restore the shares of {names} for the successors.")
+
+
+def _recommend_for_volumes(counts: Mapping[str, int]) -> Iterator[_Step]:
+    credential = "Each needs passphrase or key_file in keyops_disks"
+    gone = "List a volume that no longer exists with retired: true"
+    if any(counts[state] for state in volume_states.FAILING):
+        text = offer("Enrol new disk keys for the unprotected volumes", "run", playbook="provision")
+        yield _Step(f"{text}. {credential}. {gone}.", "provision")
+    if counts[volume_states.UNTESTED]:
+        text = offer("Enrol the volumes that have no tested keyslot", "run", playbook="provision")
+        yield _Step(f"{text}. {credential}. If a volume no longer exists, destroy its keys (decide).", "provision")
+    if counts[volume_states.BANNED] or counts[volume_states.RELEASED]:
+        text = offer("Replace the disk keys that are released or compromised", "run", playbook="rotate")
+        yield _Step(f"{text}. {credential}. {gone}.", "rotate")
+    if counts[volume_states.NOT_CHECKED]:
+        yield _Step(f"Attach the volumes that were not checked, and run the audit as root. {gone}.", "audit")
 
 
 def _recommend_for_alarms(status: Status) -> Iterator[_Step]:

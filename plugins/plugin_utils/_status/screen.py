@@ -26,9 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     Row,
     Status,
     TallyRow,
+    VolumeSummary,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states, volume_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
     explain_deposit,
     format_key_count,
@@ -57,6 +58,19 @@ _EXPIRY_TEXTS = {
     "unknown": "not seen",
     "none": "not issued",
 }
+_KEYSLOT_TEXTS = {
+    "valid": "unchanged at the last check",
+    "not_checked": "not checked: the device was absent or unreadable",
+    "stale": "STALE: it has changed, so the key may not open the volume; run the playbook provision",
+    "former": "no longer checked: the key was replaced, or its volume was retired",
+    "untested": "none is recorded, so the key may not open the volume",
+}
+_VOLUME_LABELS = {
+    "UNPROTECTED": volume_states.FAILING,
+    "No tested slot": (volume_states.UNTESTED,),
+    "To replace": (volume_states.BANNED, volume_states.RELEASED),
+    "Not checked": (volume_states.NOT_CHECKED,),
+}
 _AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
@@ -78,6 +92,7 @@ def list_sections(status: Status) -> list[Section]:
         "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
         "Former agents": _format_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
         "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
+        **_describe_volumes(status.get("disks")),
         **certificate_sections,
         "NOT REVOKED": _truncate([f"certificates of {owner}, who has left" for owner in departed]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
@@ -93,6 +108,20 @@ def list_sections(status: Status) -> list[Section]:
         "Next": _format_next_steps(status["next"]),
     }
     return _clean_sections(sections)
+
+
+def _describe_volumes(summary: VolumeSummary | None) -> _RawSections:
+    """Return the sections about LUKS volumes, if there are any."""
+    if summary is None or not any(summary["counts"].values()):
+        return {}
+    counts = summary["counts"]
+    parts = [f"{counts[state]} {state.replace('_', ' ')}" for state in volume_states.STATES if counts[state]]
+    sections = {"Volumes": [f"{', '.join(parts)}, as runs last saw them"]}
+    for label, states in _VOLUME_LABELS.items():
+        lines = ["{host}:{device}: {detail}".format(**row) for row in summary["examples"] if row["state"] in states]
+        total = sum(counts[state] for state in states)
+        sections[label] = lines + _format_omitted_count(range(total), len(lines))
+    return sections
 
 
 def _describe_certificates(summary: CertificateSummary) -> _RawSections:
@@ -203,6 +232,7 @@ def _describe_key(row: Row) -> list[Section]:
         "Key": [row["key_id"], summary],
         "Location": [location],
         "State": [state, *row["causes"]],
+        "Keyslot": [_KEYSLOT_TEXTS.get(row["keyslot"] or "")],
         "Written off": [row["written_off"]],
         "ALARM": [alarm],
         "Agents": [_format_share_holders(row)],

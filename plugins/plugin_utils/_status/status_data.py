@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     RetirementRow,
     Status,
     TallyRow,
+    VolumeSummary,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
@@ -31,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,
     next_steps,
+    volume_states,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.activity import Activity, read_activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
@@ -55,6 +57,7 @@ def read_status(
     hosts: Collection[str],
     inventory: Sequence[str],
     certificates: CertificateSummary | None = None,
+    disks: VolumeSummary | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -64,6 +67,7 @@ def read_status(
         hosts: All hosts in the inventory.
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
         certificates: The summary of the hosts' certificates, if the caller has already read it.
+        disks: Likewise, that of their LUKS volumes.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -86,6 +90,7 @@ def read_status(
         "stale": _explain_stale_vault(vault),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": certificates or certificate_states.read_report(vault, hosts).summary,
+        "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
         "unfinished_departures": departures.list_unfinished(vault),
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),

@@ -23,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
@@ -53,6 +55,7 @@ class Survey:
         deposits: For each current escrow group, the last deposit for which it has sent a receipt.
         invalid: The objects among the records that are not valid revisions.
         hidden: The objects among the records that no reader reaches.
+        slot_notes: For each host that has archived a disk key, the notes of its keyslots.
     """
 
     keys: Mapping[str, Recoverability] = field(default_factory=dict)
@@ -60,6 +63,11 @@ class Survey:
     deposits: Sequence[deposits.Deposit] = ()
     invalid: Sequence[records.RecordProblem] = ()
     hidden: Sequence[records.RecordProblem] = ()
+    slot_notes: Mapping[str, Sequence[SlotNote]] = field(default_factory=dict)
+
+    def find_slot_note(self, record: Record) -> SlotNote | None:
+        """Return the note of a disk key's tested slot, if its own host has one."""
+        return next((note for note in self.slot_notes.get(record.host, ()) if note.key_id == record.key_id), None)
 
 
 @pause_garbage_collector()
@@ -84,7 +92,8 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     assessments = {key.key_id: assess(key, roster, received) for key in keys}
     for key in _read_superseded(vault, assessments):
         assessments[key.key_id] = assess(key, roster, received)
-    return Survey(assessments, roster, received, reader.invalid, reader.hidden)
+    slot_notes = keys_in_use.read_notes(vault, (key.revisions[0] for key in keys if key.revisions))
+    return Survey(assessments, roster, received, reader.invalid, reader.hidden, slot_notes)
 
 
 def _read_superseded(vault: Vault, assessments: Mapping[str, Recoverability]) -> list[ArchivedKey]:

@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     key_lookup,
     screen,
     status_data,
+    volume_states,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
@@ -60,7 +61,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
         certificates = certificate_states.read_report(task.vault, hosts)
-        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary)
+        volumes = volume_states.read_rows(task.vault, survey, hosts)
+        disks = volume_states.summarize(volumes)
+        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary, disks)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     task.log.remember_head(event_log.read_head(task.vault))
@@ -75,12 +78,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         key_rows: Sequence[protocol.KeyRow] = rows
         if not rows:
             key_rows = [key_lookup.describe_key(item, survey.roster, hosts, alarms) for item in survey.keys.values()]
-        _write(os.path.abspath(dest), {**status, "keys": key_rows, "installed": certificates.rows}, task.check_mode)
+        complete = {**status, "keys": key_rows, "installed": certificates.rows, "volumes": volumes}
+        _write(os.path.abspath(dest), complete, task.check_mode)
 
     reported_keys = matches or survey.keys.values()
+    if matches:
+        matching_ids = {match.key.key_id for match in matches}
+        volumes = [volume for volume in volumes if volume["key_id"] in matching_ids]
     return {
         "changed": bool(dest),
         "not_recoverable": sum(assessed.needs_attention for assessed in reported_keys),
+        "unprotected_volumes": sum(volume["state"] in volume_states.FAILING for volume in volumes),
         "status": status,
         "results": rows,
         "lines": screen.format_keys(rows) if rows else screen.format_summary(status),
@@ -126,6 +134,7 @@ def _describe_matches(
             **key_lookup.describe_key(match, survey.roster, hosts, alarms),
             "certificates": key_lookup.describe_certificates(match.key),
             "history": histories[match.key.key_id],
+            "keyslot": key_lookup.describe_keyslot(survey, match.key),
         }
         rows.append(row)
     return rows

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -29,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_summary,
     records,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
@@ -38,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _KEYS_PER_BATCH = 500
 
 _HELD = "held: "
+_IN_USE = "the only copy of the disk key of "
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -140,6 +143,8 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
         remedy = offer("Leave them out", "correct")
         if any(reason.startswith(_HELD) for reason in reasons.values()):
             remedy += ", or " + offer("release their holds first", "request_decision", purpose="lift_hold")
+        if any(reason.startswith(_IN_USE) for reason in reasons.values()):
+            remedy += ". To end the use of a disk key, rotate it, retire its host, or provision with retired: true"
         raise OptionError(f"{text}. {remedy}")
     return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"]
 
@@ -147,8 +152,8 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
     """Return, by key ID, why a key cannot be part of the recovery agents' vote that this task requests.
 
-    The key's archive may be destroyed already, a legal hold may forbid its destruction, or it may have no hold to
-    release.
+    The key's archive may be destroyed already, a volume may depend on it, a legal hold may forbid its destruction, or
+    it may have no hold to release.
     """
     purpose = task.params["purpose"]
     held = decisions.find_held(task.vault, key_ids)
@@ -156,12 +161,24 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
         return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
 
     reasons = {}
-    if purpose != "protect":  # protect keeps the archived key, so a hold does not prevent it
+    if purpose != "protect":  # protect keeps the archived key, so neither its use nor a hold prevents it
+        for key_id, volume in _find_disk_keys_in_use(task.vault, key_ids).items():
+            reasons[key_id] = _IN_USE + escape_controls(volume)
         for key_id, hold_reasons in held.items():
             reasons[key_id] = _HELD + "; ".join(hold_reasons)
     for key_id in sorted(destroyed_archives.find(task.vault, key_ids)):
         reasons[key_id] = "already destroyed"
     return reasons
+
+
+def _find_disk_keys_in_use(vault: Vault, key_ids: Sequence[str]) -> dict[str, str]:
+    """Return, by key ID, the volume that depends on each of these keys that has one."""
+    in_use = {}
+    for start in range(0, len(key_ids), _KEYS_PER_BATCH):
+        valid = records.read_valid(vault, key_ids[start : start + _KEYS_PER_BATCH])
+        notes = keys_in_use.read_notes(vault, (revisions[0] for revisions in valid.values() if revisions))
+        in_use.update(keys_in_use.find(vault, notes))
+    return {key_id: in_use[key_id] for key_id in key_ids if key_id in in_use}
 
 
 def _list_keys_to_protect(vault: Vault) -> list[str]:

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
+    disk_checks,
     finding_actions,
     gathered_facts,
     renewal_plans,
@@ -179,8 +180,16 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     hosts = gathered_facts.read_hosts(gathered, declared)
 
     observed_vault = None
+    has_new_checks = False
+    disk_messages: list[str] = []
     if task.vault:
-        observed_vault = _inspect_vault(task, hosts)
+        stored = _inspect_vault(task, hosts)
+        observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
+        has_new_checks, disk_messages = disk_checks.store(
+            task.vault, stored.survey.slot_notes, observed_vault.survey.slot_notes, task.check_mode
+        )
+    elif any(host.volumes and host.volumes.headers for host in hosts):
+        disk_messages = ["whether LUKS volumes have a disk key: keyops_vault is not set"]
     evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
 
     responses: list[protocol.ResponseRow] = []
@@ -194,11 +203,11 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     status, status_notes = _read_status(task, observed_vault, host_names, bool(responses))
     outcome["responses"] = responses
     outcome["status"] = status
-    outcome["notes"] += status_notes
+    outcome["notes"] += status_notes + disk_messages
     finding_actions.offer_remedies(_list_most_severe(outcome))
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
-    return {"changed": bool(responses), "audit": outcome, "reached": reached}
+    return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
 
 
 def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.AuditSettings:
@@ -279,7 +288,7 @@ def _read_status(
     try:
         survey = observed_vault.survey
         if has_responded:  # This audit may have frozen keys since the vault was read.
-            survey = read_survey(task.vault, groups, hosts)
+            survey = replace(read_survey(task.vault, groups, hosts), slot_notes=survey.slot_notes)
         status = status_data.read_status(task.vault, survey, observed_vault.events, hosts, task.inventory)
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]

@@ -55,6 +55,7 @@ class _Plan:
         locations: Where the hosts have had those keys.
         outliving: By key ID, the reason why a key does not end with one of the hosts.
         unrecoverable: A line for each earlier key that the current agents cannot recover.
+        volumes: A line for each LUKS volume that has a disk key.
     """
 
     keys_to_remove: list[retiring_keys.KeyToRemove] = field(default_factory=list)
@@ -62,6 +63,7 @@ class _Plan:
     locations: list[str] = field(default_factory=list)
     outliving: dict[str, str] = field(default_factory=dict)
     unrecoverable: list[str] = field(default_factory=list)
+    volumes: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -156,6 +158,7 @@ def _plan_host(
     for key_id in keys.ending:
         plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
     plan.unrecoverable += unrecoverable
+    plan.volumes += retiring_keys.describe_volumes(survey, host)
     plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})
 
 
@@ -173,6 +176,7 @@ def _format_report(
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Other keys, which stay on the host", remaining_paths),
+        ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
         ("NOT recoverable", plan.unrecoverable),

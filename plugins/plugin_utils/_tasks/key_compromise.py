@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     compromise_steps,
     host_keys,
     revocations,
+    stolen_disk_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
@@ -94,13 +95,18 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     revoked = _record_revocations(task, survey, key_ids, searches)  # 4
     remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, searches)
     remaining_steps += revoked.list_remaining_steps()
-    lines = _write_report(task, survey, key_ids, searches, revoked, remaining_steps)
+    disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
+    if params["found"] is not None:
+        remaining_steps += disks.steps
+    lines = _write_report(task, survey, key_ids, searches, revoked, disks, remaining_steps)
+    devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
         "fleet": fleet,
-        "affected_hosts": _list_affected_hosts(task, key_ids, searches),
+        "affected_hosts": _list_affected_hosts(task, key_ids, searches, devices),
+        "devices": devices,
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
         "revocation_reason": "keyCompromise",
@@ -120,6 +126,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         "recoverable": [],
         "fleet": [],
         "affected_hosts": [],
+        "devices": {},
         "to_revoke": outcome.revoked.to_revoke,
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
@@ -346,7 +353,10 @@ def _record_revocations(
 
 
 def _list_affected_hosts(
-    task: ControllerTask[protocol.Options], key_ids: set[str], searches: Mapping[str, SearchResult]
+    task: ControllerTask[protocol.Options],
+    key_ids: set[str],
+    searches: Mapping[str, SearchResult],
+    disk_hosts: Collection[str],
 ) -> list[str]:
     """Return the searched hosts that have a stolen key, or had one: a service may use it although its file is gone."""
     if not searches:
@@ -355,6 +365,7 @@ def _list_affected_hosts(
     former_hosts.update(certificate.host for certificate in key_notes.read_certificates(task.vault, key_ids))
     if host_keys.list_in_service(task.vault, former_hosts - {"", *task.hosts}):
         former_hosts.update(searches)  # a host that the inventory lacks may have been renamed to any of these
+    former_hosts.update(disk_hosts)
 
     affected = []
     for host, search in searches.items():
@@ -422,6 +433,7 @@ def _write_report(
     key_ids: set[str],
     searches: Mapping[str, SearchResult],
     revoked: revocations.RevocationStatus,
+    disks: stolen_disk_keys.DiskOutcome,
     remaining_steps: list[str],
 ) -> list[str]:
     """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
@@ -452,8 +464,9 @@ def _write_report(
         sections.append(("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, key_ids)))
         sections.append(("Void", [f"the recovery requests that {host} has made so far"]))
     sections += [
-        ("Replaced", replaced),
-        ("Would be replaced" if check_mode else "NOT replaced", copies_in_use),
+        ("Replaced", replaced + disks.replaced),
+        ("Would be replaced" if check_mode else "NOT replaced", copies_in_use + disks.in_use),
+        ("Disk keys that this run does NOT replace", disks.others),
         ("Switched, but a service may still use the stolen key", unconfirmed),
         ("Failures", failures),
         ("Other copies", compromise_report.list_copies(searches, key_ids, is_declared=False)),

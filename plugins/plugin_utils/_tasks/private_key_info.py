@@ -12,13 +12,15 @@ With ``spool``, the rows are written to a file on the controller instead of the 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes, volume_reports
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -30,9 +32,17 @@ _PUBLIC_KEYS_PER_ROW = 3
 _KEPT_FILES_PER_ROW = 5
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Inspect the private keys on the host, and return the result with each list truncated to its allowed length."""
-    result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
+def run(task: ControllerTask[protocol.Options], disks: Sequence[DiskItem] = ()) -> TaskResult:
+    """Inspect the private keys on the host, and return the result with each list truncated to its allowed length.
+
+    ``disks`` has the items of the variable that ``volumes.declared_as`` names.
+    """
+    volume_options = task.params.get("volumes")
+    if volume_options:
+        result = _inspect_with_volumes(task, volume_options, disks)
+    else:
+        result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
+        result.pop("volumes", None)
     limits = dict(_iterate_row_limits(task.params))
 
     omissions = []
@@ -49,8 +59,22 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if omissions:
         _mark_incomplete(result, omissions)
     if task.params.get("spool"):
-        return spool.store(result, limits)
+        return spool.store(result, [*limits, "volumes"])
     return result
+
+
+def _inspect_with_volumes(
+    task: ControllerTask[protocol.Options], options: protocol.VolumeOptions, disks: Sequence[DiskItem]
+) -> TaskResult:
+    """Have the host read the headers of its declared and recorded volumes too, and add what the audit compares."""
+    notes = slot_notes.read(task.vault, [task.host])[task.host] if task.vault else []
+    devices = options["devices"] + volume_reports.list_devices(disks, notes)
+    result = dict(task.call(protocol.INSPECT, None, spool=None, volumes={**options, "devices": devices}).raw)
+    reported = result.get("volumes")
+    volumes = dict(reported) if isinstance(reported, Mapping) else {}
+    volumes["declared"] = [{"device": item["device"], "retired": item["retired"]} for item in disks]
+    volumes["notes_digest"] = volume_reports.hash_notes(notes)
+    return {**result, "volumes": volumes}
 
 
 def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:

@@ -5,6 +5,7 @@
 keyops_keys: []
 keyops_audit_paths: [/etc, /home, /opt, /root, /srv, /var/lib]
 keyops_audit_exclude: []
+keyops_audit_crypttab: /etc/crypttab
 keyops_audit_search: {}
 keyops_audit_tokens: []
 keyops_audit_dir: "{{ (__keyops_audit_parent ~ 'keyops-audit') if __keyops_audit_parent else '' }}"

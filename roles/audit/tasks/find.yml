@@ -8,8 +8,10 @@
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
     search: "{{ __keyops_audit_search | combine(__keyops_more, list_merge='append_rp') }}"
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
+    volumes: "{{ {'devices': __keyops_devices, 'declared_as': 'keyops_disks'} if __keyops_devices else omit }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
+    __keyops_devices: "{{ hostvars.localhost.__keyops_compromise.devices[inventory_hostname] | default([]) }}"
     __keyops_more:
       contents: true
       missing_paths: "{{ 'tell' if __keyops_audit_search.missing_paths == 'fail' else __keyops_audit_search.missing_paths }}"

@@ -8,6 +8,10 @@
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
     search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
+    volumes:
+      declared_as: keyops_disks
+      crypttab: "{{ keyops_audit_crypttab or omit }}"
+    vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
     spool: true
   register: __keyops_audit_gathered

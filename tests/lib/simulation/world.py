@@ -84,6 +84,7 @@ class World:
             "keyops_vault": {"path": str(self.vault_path)},
             "keyops_issuer": {"authority": {**authority, "days": 90}},
             "keyops_recovery_groups": self.office.build_groups(),
+            "keyops_audit_crypttab": "",
             "keyops_audit_weak_keys": "off",
             **self.variables,
         }

@@ -45,7 +45,11 @@ def inventory(tmp_path: Path) -> Path:
 def test_beside_a_folder_of_inventories(tmp_path: Path, inventory: Path) -> None:
     """Nothing is written where the next run would read it."""
     (tmp_path / "searched").mkdir()
-    settings = {"keyops_audit_paths": [f"{tmp_path}/searched"], "keyops_audit_weak_keys": "off"}
+    settings = {
+        "keyops_audit_crypttab": "",
+        "keyops_audit_paths": [f"{tmp_path}/searched"],
+        "keyops_audit_weak_keys": "off",
+    }
     code, text = run(tmp_path, f"{inventory}/", "keyops.lifecycle.audit", "-e", json.dumps(settings))
     assert code == 0, text
     assert {path.name for path in (tmp_path / "keyops-audit").iterdir()} == {

@@ -26,6 +26,7 @@ def test_rows_are_in_a_private_file_until_the_play_fails(tmp_path: Path) -> None
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
+        "keyops_audit_crypttab": "",
         "keyops_audit_paths": [str(searched)],
         "keyops_state_dir": str(tmp_path / "state"),
     }

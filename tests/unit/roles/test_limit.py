@@ -147,6 +147,7 @@ def fleet(tmp_path: Path) -> Path:
         "ansible_python_interpreter": sys.executable,
         "keyops_vault": {"path": str(scene.vault_path)},
         "keyops_recovery_groups": scene.groups(),
+        "keyops_audit_crypttab": "",
         "keyops_audit_paths": [str(tmp_path / "empty")],
         "keyops_requester_key": str(host.folder / "requester.key"),
         "keyops_requester_certificate": str(host.folder / "requester.pem"),

@@ -5,6 +5,7 @@
 """A simulated world for tests that run the playbooks themselves."""
 
 import pytest
+from disk_site import DiskSite
 from simulation import history, runner
 from simulation.clock import Clock
 from simulation.player import playbooks
@@ -14,3 +15,8 @@ from simulation.player import playbooks
 def _simulation():
     with history.create_directory() as directory, runner.start(directory, Clock(), playbooks.play, print) as started:
         yield started
+
+
+@pytest.fixture(name="disk_site")
+def _disk_site(simulation):
+    return DiskSite(simulation.world)

@@ -1,0 +1,62 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the headers of the volumes in a crypttab(5), in the syntax of systemd or Debian. No key file is opened."""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+
+_MAX_SIZE = 1024 * 1024
+#: Volumes with these options are not LUKS, or keep no data.
+_SKIPPED_OPTIONS = frozenset(["plain", "swap", "tmp", "tcrypt", "veracrypt", "bitlk", "fvault2"])
+_RANDOM_KEYS = ("/dev/urandom", "/dev/random")
+_TAGS = ("UUID", "PARTUUID", "LABEL", "PARTLABEL")
+_OCTAL_ESCAPE = re.compile(r"\\0?([0-1][0-7]{2})")
+#: The characters that udev escapes in the name of a link.
+_UNSAFE_IN_LINK = re.compile(r"[^0-9A-Za-z#+.:=@_\x80-\U0010ffff-]")
+
+
+def list_headers(path: str, problems: list[str]) -> list[str]:
+    """Return the device or detached header of each volume that may be LUKS. A missing file has none.
+
+    Args:
+        problems: Receives a message for the file or a line that cannot be read.
+    """
+    headers = []
+    for _path, content in untrusted_files.read_existing_files([path], _MAX_SIZE, problems):
+        for number, line in enumerate(content.splitlines(), start=1):
+            fields = [field.decode(errors="replace") for field in line.split()]
+            if not fields or fields[0].startswith("#"):
+                continue
+            if len(fields) < 2:
+                problems.append(f"{untrusted_files.format_path(path)}: line {number} names no device")
+                continue
+            header = _find_header(*fields[1:4])
+            if header:
+                headers.append(header)
+    return headers
+
+
+def _find_header(device: str, key_file: str = "", option_list: str = "") -> str | None:
+    options = {}
+    for option in option_list.split(","):
+        name, _equals, value = option.partition("=")
+        options[name] = value
+    if key_file in _RANDOM_KEYS or not _SKIPPED_OPTIONS.isdisjoint(options):
+        return None
+    return _convert_to_path(options.get("header") or device)
+
+
+def _convert_to_path(field: str) -> str:
+    """Return the path that a field names: for a tag such as ``LABEL=data``, udev's link."""
+    text = _OCTAL_ESCAPE.sub(lambda match: chr(int(match[1], 8)), field)
+    tag, _equals, value = text.partition("=")
+    if tag not in _TAGS:
+        return text
+    name = _UNSAFE_IN_LINK.sub(lambda match: f"\\x{ord(match[0]):02x}", value.strip("\"'"))
+    if tag.endswith("UUID"):
+        name = name.lower()
+    return f"/dev/disk/by-{tag.lower()}/{name}"

@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the disk keys that a volume still depends on. Their archive is their only copy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def read_notes(vault: Vault, revisions: Iterable[Record]) -> dict[str, list[SlotNote]]:
+    """Return, by host, the notes of the hosts that have a disk key among these records."""
+    hosts = {revision.host for revision in revisions if locations.is_disk(revision.place)}
+    return slot_notes.read(vault, hosts) if hosts else {}
+
+
+def find(vault: Vault, notes_by_host: Mapping[str, Sequence[SlotNote]]) -> dict[str, str]:
+    """Return ``host:device`` by key ID for each key that is not replaced, unless its volume or host is retired.
+
+    A stale key counts: its volume has no other, and it opens a backup of the header.
+    """
+    if not notes_by_host:
+        return {}
+    in_use = {}
+    for host, known in host_states.read_all(vault, notes_by_host).items():
+        for note in notes_by_host[host]:
+            if note.state != FORMER and known.state != host_states.RETIRED:
+                in_use[note.key_id] = f"{host}:{note.device}"
+    return in_use

@@ -1,0 +1,158 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report what has become of stolen disk keys.
+
+A key counts as replaced only if this run has read its volume's header, the key's slot is gone, and a tested key that is
+not stolen has a slot. Notes alone cannot show that: a retired or converted slot still opens the volume.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers, locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, VALID, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class _StolenKey:
+    """A stolen disk key, with its own note if it has one, and all notes of its volume."""
+
+    key_id: str
+    host: str
+    uuid: str
+    note: SlotNote | None
+    volume_notes: Sequence[SlotNote]
+
+    @property
+    def device(self) -> str:
+        return self.volume_notes[-1].device if self.volume_notes else f"UUID={self.uuid}"
+
+    @property
+    def name(self) -> str:
+        return escape_controls(f"{self.host}:{self.device} (disk key {self.key_id[:16]})")
+
+    @property
+    def is_in_use(self) -> bool:
+        return self.note is not None and self.note.state != FORMER
+
+
+@dataclass
+class DiskOutcome:
+    """The report's lines about stolen disk keys, and the steps that are left.
+
+    Attributes:
+        in_use: The keys that a rotation is to replace.
+        others: The keys that no run replaces, each with the reason.
+    """
+
+    replaced: list[str] = field(default_factory=list)
+    in_use: list[str] = field(default_factory=list)
+    others: list[str] = field(default_factory=list)
+    steps: list[str] = field(default_factory=list)
+
+
+def list_devices(survey: Survey, key_ids: Collection[str]) -> dict[str, list[str]]:
+    """Return, by host, the devices of the disk keys among these keys."""
+    devices: dict[str, set[str]] = {}
+    for key in _list_stolen(survey, key_ids):
+        devices.setdefault(key.host, set()).add(key.device)
+    return {host: sorted(names) for host, names in devices.items()}
+
+
+def evaluate(
+    vault: Vault, survey: Survey, key_ids: Collection[str], searches: Mapping[str, SearchResult]
+) -> DiskOutcome:
+    """Compare the disk keys among the stolen keys with the headers that their own hosts have reported."""
+    outcome = DiskOutcome()
+    for key in _list_stolen(survey, key_ids):
+        host_state = host_states.read(vault, key.host)
+        reported = searches.get(key.host, SearchResult()).headers
+        volumes = [volume for volume in reported if volume["uuid"] == key.uuid]
+        if host_state.is_out_of_service:
+            outcome.others.append(f"{key.name}: the host is {host_state.state}, so its keyslots were left alone")
+        elif volumes:
+            _evaluate_seen(key, volumes, key_ids, outcome)
+        else:
+            outcome.others.append(f"{key.name}: the volume was not seen, so the key may still open it")
+            if key.is_in_use:
+                outcome.steps.append(_explain_unseen(key, has_answered=bool(reported)))
+    return outcome
+
+
+def describe_exposure(survey: Survey, key_id: str) -> str:
+    """Return what the thief of a disk key can do, and the remedy."""
+    [key] = _list_stolen(survey, [key_id])
+    text = (
+        "with the disk or a copy of its header, the thief has the volume key, which a new disk key does not revoke. "
+        f"Only re-encryption does (cryptsetup reencrypt {headers.quote(key.device)}; see "
+        "docs/reference/compromise.md). Earlier images and snapshots stay exposed."
+    )
+    clones = set()
+    for host, notes in survey.slot_notes.items():
+        for note in notes:
+            is_other_volume = (host, note.uuid) != (key.host, key.uuid)
+            if key.note and note.digest == key.note.digest and note.state != FORMER and is_other_volume:
+                clones.add(f"{host}:{note.device}")
+    if clones:
+        text += f" These clones have their own disk keys, but the same volume key: {', '.join(sorted(clones))}."
+    return text
+
+
+def _list_stolen(survey: Survey, key_ids: Collection[str]) -> Iterator[_StolenKey]:
+    for key_id in sorted(survey.keys.keys() & key_ids):
+        record = survey.keys[key_id].key.disk_record
+        if record:
+            uuid = locations.read_uuid(record.place)
+            notes = [note for note in survey.slot_notes[record.host] if note.uuid == uuid]
+            yield _StolenKey(key_id, record.host, uuid, survey.find_slot_note(record), notes)
+
+
+def _evaluate_seen(
+    key: _StolenKey, volumes: Sequence[Volume], stolen_ids: Collection[str], outcome: DiskOutcome
+) -> None:
+    has_recorded_slot = any(key.note and slot_checks.find_slot(key.note, volume) for volume in volumes)
+    if key.is_in_use or has_recorded_slot:
+        outcome.in_use.append(key.name)
+        text = f"List {key.name} in keyops_disks with a working passphrase or key_file and without retired"
+        outcome.steps.append(f"{offer(text, 'set_credential', host=key.host, device=key.device)}, and run this again.")
+        return
+
+    for volume in volumes:
+        for slot in volume["slots"]:
+            if slot["key_id"] == key.key_id:
+                outcome.others.append(f"{key.name}: it may open keyslot {slot['number']}, which is not as recorded")
+                outcome.steps.append(_explain_removal(key, volume["device"], slot["number"]))
+                return
+
+    checked = slot_checks.check(key.volume_notes, volumes)
+    if key.note and any(note.state == VALID and note.key_id not in stolen_ids for note in checked):
+        outcome.replaced.append(key.name)
+    else:
+        outcome.others.append(f"{key.name}: no keyslot is marked or recorded as this key's")
+
+
+def _explain_removal(key: _StolenKey, device: str, number: int) -> str:
+    text = f"Remove keyslot {number} of {key.name}"
+    remove = offer(text, "remove_slot", host=key.host, device=device, slot=str(number))
+    command = escape_controls(f"cryptsetup luksKillSlot {headers.quote(device)} {number}")
+    return f"{remove} with {command}, which asks for the passphrase of another slot, and run this again."
+
+
+def _explain_unseen(key: _StolenKey, has_answered: bool) -> str:
+    if has_answered:
+        attach = offer(f"Attach {key.name}", "attach_disk", host=key.host, device=key.device)
+        return f"{attach} or, if it no longer exists, list it in keyops_disks with retired: true. Run this again."
+    reach = offer(f"Include the host of {key.name}", "reach_host", host=key.host)
+    return f"{reach} or, if it is gone or renamed, run retire_host with keyops_host_is_gone=true. Run this again."

@@ -1,0 +1,174 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Disk keys in compromises, retirements, destruction, changes of agents and copies of the vault."""
+
+import shutil
+
+import luks_images
+from simulation.player import modules
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+
+def report_theft(site, succeeds=True, **variables):
+    variables = variables or {"compromised_keys": [site.key_id]}
+    report = site.world.desk / "report.txt"
+    site.run("compromise", succeeds, reason="stolen", compromise_report=str(report), **variables)
+    return report.read_text()
+
+
+def request_destruction(site, succeeds):
+    signer = {"decision_key": str(site.world.officer_key), "decision_certificate": str(site.world.officer_certificate)}
+    return site.run("decide", succeeds, purpose="destroy", key_owner="host1", reason="expired", **signer)
+
+
+def test_a_stolen_key_is_reported_as_replaced_only_once_its_slot_is_gone(disk_site):
+    _host, clone = disk_site.add_host(clone_of=disk_site.image)
+    disk_site.run("provision")
+    clone_header = luks_images.read_metadata(clone["device"])
+    preview = disk_site.run("compromise", check_mode=True, reason="stolen", compromised_keys=[disk_site.key_id])
+    assert "Would be replaced" in preview.screen
+
+    passphrase = disk_site.item.pop("passphrase")
+    assert "NOT replaced:" in report_theft(disk_site, succeeds=False)
+    assert disk_site.read_states() == ["banned", "protected"]
+    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")]
+    disk_site.item["retired"] = True
+    assert "NOT replaced:" in report_theft(disk_site, succeeds=False)
+
+    disk_site.item.update(passphrase=passphrase, retired=False)
+    report = report_theft(disk_site)
+    assert "Replaced:" in report and "Only re-encryption" in report and "same volume key: host2:" in report
+    assert luks_images.list_slots(disk_site.image) == [0, 2]
+    assert luks_images.read_metadata(clone["device"]) == clone_header
+    assert disk_site.read_states() == ["protected", "protected"]
+
+
+def test_a_stolen_key_whose_slot_has_another_salt_is_left_to_the_operator(disk_site):
+    luks_images.kill_slot(disk_site.image, 1)
+    token = f'{{"type": "systemd-recovery", "keyslots": ["1"], "keyops-key-id": "{disk_site.key_id}"}}'
+    key_file = disk_site.world.desk / "key"
+    key_file.write_text("converted")
+    luks_images.cryptsetup("luksAddKey", *luks_images.FAST, "--key-file=-", disk_site.image, key_file)
+    luks_images.cryptsetup("token", "import", disk_site.image, stdin=token)
+    report = report_theft(disk_site, succeeds=False)
+    assert "Replaced:" not in report and f"luksKillSlot {disk_site.image} 1" in report
+    luks_images.kill_slot(disk_site.image, 1)
+    assert "Replaced:" in report_theft(disk_site)
+
+
+def test_a_stolen_key_of_an_absent_volume(disk_site):
+    disk_site.image.unlink()
+    assert "retired: true" in report_theft(disk_site, succeeds=False)
+    disk_site.item["retired"] = True
+    report = report_theft(disk_site)
+    assert "may still open it" in report and "Replaced:" not in report
+
+
+def test_a_compromised_host_keeps_its_slots_until_it_is_rebuilt(disk_site):
+    header = disk_site.image.read_bytes()
+    report = report_theft(disk_site, succeeds=False, compromised_host="host1")
+    assert "left alone" in report and "Only re-encryption" in report and "Replaced:" not in report
+    assert disk_site.image.read_bytes() == header
+    assert disk_site.read_states() == ["withdrawn"]
+
+    disk_site.host.install()
+    assert "Replaced:" in report_theft(disk_site, compromised_host="host1", rebuilt=True)
+    assert disk_site.read_states() == ["protected"]
+
+
+def test_a_key_can_be_destroyed_only_after_its_host_is_retired(disk_site):
+    assert "only copy of the disk key" in request_destruction(disk_site, succeeds=False).message
+    header = disk_site.image.read_bytes()
+    assert "keyslots are left alone" in disk_site.run("retire_host", host="host1", reason="old").screen
+    assert disk_site.image.read_bytes() == header
+    assert disk_site.read_states() == ["withdrawn"]
+    request_destruction(disk_site, succeeds=True)
+
+
+def test_a_handover_needs_no_new_slot(disk_site):
+    del disk_site.item["passphrase"]
+    disk_site.world.office.replace("anna")
+    disk_site.exchange_letters()
+    assert not disk_site.run("provision").changed
+    [key] = disk_site.read_status()["keys"]
+    assert "dora" in key["holders"]
+
+
+def test_the_remedies_for_a_lost_quorum(disk_site):
+    office = disk_site.world.office
+    for name in ("anna", "ben"):
+        office.lost.append(name)
+        office.replace(name)
+    assert "UNPROTECTED" in disk_site.run("status", succeeds=False).screen
+    disk_site.run("agents", succeeds=None, write_off=[disk_site.key_id], reason="lost")
+    assert "1 volume(s)" in disk_site.run("status", succeeds=False).message
+    assert ("KL046", "data.img") in disk_site.audit(succeeds=False)
+    disk_site.run("archive")
+    assert "1 protected" in disk_site.run("status").screen
+
+
+def test_a_released_key_awaits_rotation(disk_site):
+    with SqliteVault(str(disk_site.world.vault_path)) as vault:
+        released_disk_keys.add_note(vault, [disk_site.key_id], released_disk_keys.RequestNote("1" * 64))
+        assert location_notes.derive_from_records(vault) == {}
+    screen = disk_site.run("status").screen
+    assert "1 released" in screen and "keyops.lifecycle.rotate" in screen
+    disk_site.run("rotate")
+    assert disk_site.read_states() == ["protected"]
+
+
+def test_a_key_without_a_note_is_no_protection(disk_site, monkeypatch):
+    def refuse(_vault, _host, before, after):
+        if before != after:
+            raise VaultFull("full")
+
+    disk_site.add_host()
+    with monkeypatch.context() as patch:
+        patch.setattr(slot_notes, "update", refuse)
+        disk_site.run("provision", succeeds=False)
+    assert "1 protected, 1 untested" in disk_site.run("status").screen
+    disk_site.run("provision")
+    assert disk_site.read_states() == ["protected", "protected"]
+
+
+def test_a_merge_names_later_checks_and_a_migration_keeps_them(disk_site):
+    vault_path = disk_site.world.vault_path
+    copy = {"path": str(shutil.copy(vault_path, vault_path.with_name("copy.db")))}
+    luks_images.kill_slot(disk_site.image, 1)
+    disk_site.audit(succeeds=False, vault=copy)
+    assert "freezes/disk/" in disk_site.run("merge", vault_copy=copy["path"]).screen
+
+    disk_site.audit(succeeds=False)
+    destination = {"path": str(vault_path.with_name("new.db"))}
+    disk_site.run("migrate", migrate_source={"path": str(vault_path)}, migrate_destination=destination)
+    assert "1 stale" in disk_site.run("status", succeeds=False, vault=destination).screen
+
+
+def test_a_scheduled_job_counts_and_names_disks(disk_site, monkeypatch):
+    statistics = Statistics()
+    run_module = modules.run
+
+    def count(call):
+        result = run_module(call)
+        statistics.take(call.action, result, call.options, call.check_mode)
+        statistics.take_keys("host1", call.action, result, call.check_mode)
+        return result
+
+    monkeypatch.setattr(modules, "run", count)
+    disk_site.run("rotate", rotate_key_ids=[disk_site.key_id])
+    assert statistics.rotation["host1"][str(disk_site.image)]["outcome"] == "rotated"
+    disk_site.run("archive")
+    luks_images.kill_slot(disk_site.image, 2)
+    del disk_site.item["passphrase"]
+    for playbook in ("provision", "archive", "rotate"):
+        disk_site.run(playbook, succeeds=False)
+        assert statistics.failed_keys.pop("host1") == [str(disk_site.image)]
+    assert statistics.keys == {"archived": 0, "present": 1, "refused": 0, "pending": 2}
