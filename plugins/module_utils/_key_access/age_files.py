@@ -11,13 +11,14 @@ from __future__ import annotations
 
 import codecs
 import os
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -90,6 +91,8 @@ def read(key: str) -> IdentityFile:
     keys = {}
     for line in lines:
         if line.problem == age.INVALID:
+            if file and re.search(pem_causes.WIREGUARD_KEY, file.content):
+                raise KeyUnreadable(f"{path}: {offer(pem_causes.WIREGUARD_CAUSE, 'correct')}")
             remedy = offer("Correct it, or move it to another file", "correct")
             raise KeyUnreadable(
                 f"{path}: line {line.number} is {line.problem}. {remedy}. A PEM key takes no format: age"

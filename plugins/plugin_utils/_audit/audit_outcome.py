@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, names, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
@@ -388,7 +388,8 @@ def _list_repairs(
         if changes:
             # Without the passphrase, the host cannot compare the key ID of an encrypted key.
             key_id = None if key.encrypted else key.key_id
-            repairs[key.host, key.path] = {"key": key.path, "key_id": key_id, **changes}
+            path = age_locations.get_file(key.path)
+            repairs[key.host, path] = {"key": path, "key_id": key_id, **changes}
 
     by_host: dict[str, list[protocol.Repair]] = {}
     for (host, _path), repair in repairs.items():

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
@@ -134,7 +134,7 @@ class FoundKey:
     @property
     def may_share_file(self) -> bool:
         """Whether deleting the key's file could delete other keys, or a program's configuration."""
-        if self.row.get("part") is not None or self.row.get("embedded"):
+        if self.row.get("part") is not None or self.row.get("embedded") or age_locations.is_identity(self.path):
             return True
         return self.row.get("container") in IN_CONFIGURATION
 

@@ -79,8 +79,7 @@ def find_keys_to_remove(
     waived_keys = [FoundKey(path, None, is_declared=True, row={}) for path in waived]
     keys_to_remove = []
     for key in search.keys:
-        is_in_declared_file = key.is_declared or age_locations.is_identity(key.path)
-        if not is_in_declared_file and (key.may_share_file or key.row.get("container") in (AGE, TSS2)):
+        if not key.is_declared and not _can_remove_alone(key):
             continue  # the report lists it among the keys that stay
         origin = key if key.is_declared else _find_rotated(key, declared_keys + waived_keys)
         # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
@@ -89,6 +88,14 @@ def find_keys_to_remove(
         if origin is not None:
             keys_to_remove.append(KeyToRemove(key, origin, origin.path in waived))
     return keys_to_remove
+
+
+def _can_remove_alone(key: FoundKey) -> bool:
+    """Return whether private_key can remove an undeclared key, and nothing else with it."""
+    container = key.row.get("container")
+    if container == AGE:  # only its line is removed
+        return key.key_id is not None
+    return container != TSS2 and not key.may_share_file
 
 
 def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey:

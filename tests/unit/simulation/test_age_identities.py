@@ -14,13 +14,16 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import converted_keys
 import pytest
+import yaml
 from simulation import drill
 from simulation.faults import Fault
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 
 pytestmark = pytest.mark.needs("age")
@@ -355,3 +358,40 @@ def test_a_run_is_interrupted_at_every_point(fleet, tmp_path, prepare, kind):
         assert not fleet.run("provision").changed
         assert list(fleet.path.parent.iterdir()) == [fleet.path]
     assert number > 2
+
+
+def test_a_found_file_is_adopted_fixed_and_retired_with_its_copy(fleet):
+    fleet.write(tool("age-keygen") + tool("age-keygen"))
+    fleet.run("adopt", keyops_adopt_dir=str(fleet.world.desk / "adopt"))
+    fleet.host.variables.update(yaml.safe_load((fleet.world.desk / "adopt/host1.yml").read_text()))
+    content = fleet.path.read_bytes()
+    fleet.run("provision")
+    assert fleet.path.read_bytes() == content
+    assert not fleet.audit()
+
+    fleet.path.chmod(0o644)
+    assert "not changed" not in fleet.play("audit", keyops_audit_fix=True).output
+    assert fleet.path.stat().st_mode & 0o777 == 0o600
+
+    copy = Path(shutil.copy(fleet.path, fleet.path.with_name("keys.txt.bak")))
+    copy.write_bytes(content + tool("age-keygen"))
+    unarchived = list_secrets(copy)[2:]
+    fleet.run("retire_host", **HOST)
+    assert list_secrets(fleet.path) + list_secrets(copy) == unarchived
+
+
+def test_keys_that_authenticate_are_refused(fleet):
+    fleet.write(b"[Interface]\nPrivateKey = " + tool("openssl", "rand", "-base64", "32"))
+    fleet.fail("provision", "WireGuard key, which authenticates")
+
+    original = fleet.path.with_name("id_ed25519")
+    tool("ssh-keygen", "-t", "ed25519", "-N", "", "-f", original)
+    converted = key_file.load(converted_keys.convert_file(original, fleet.path).read_bytes())
+    for others in (b"", tool("age-keygen")):
+        fleet.write(others + age.encode_identity(converted) + b"\n")
+        fleet.fail("provision", "converted from an Ed25519 key")
+    original.unlink()
+    assert not fleet.simulation.ledger.observe().vault.is_archived(converted.facts.key_id)
+
+    fleet.lose(age.encode_identity(converted))
+    fleet.run("provision")

@@ -248,9 +248,11 @@ def shared_files(site):
 
 
 def test_a_retirement_leaves_and_lists_files_with_other_content(site, shared_files):
-    before = [path.read_bytes() for path in shared_files]
+    expected = [path.read_text() for path in shared_files]
+    own_line = expected[1].removesuffix(PLUGIN)
+    expected[:2] = [expected[0].removesuffix(own_line), PLUGIN]
     staying = "\n".join(site.retire()["lines"]).partition("which stay on the host")[2]
-    assert [path.read_bytes() for path in shared_files] == before
+    assert [path.read_text() for path in shared_files] == expected
     assert all(str(path) in staying for path in shared_files)
     assert not Path(site.keys[0]["key"]).exists()
 
