@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     Refusal,
 )
-from simulation import pki, services
+from simulation import age_format, pki, services
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.vault_reader import copy_vault
@@ -69,5 +69,6 @@ def can_recover(world: World, key_id: str, owner: str) -> bool:
             scene.recover(host, request_id, key_id)
         except (RecoveryError, Refusal, ObjectNotFound, FormatError):
             return False
-        recovered = services.load_private_key((host.folder / "mail.key").read_bytes())
+        content = (host.folder / "mail.key").read_bytes()
+        (recovered,) = age_format.list_identities(content) or [services.load_private_key(content)]
         return pki.compute_key_id(recovered.public_key()) == key_id

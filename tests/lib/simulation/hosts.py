@@ -87,7 +87,9 @@ class Host:
                 "extended_key_usage": ["emailProtection" if decrypts else "serverAuth"],
             },
         }
-        if name == "mail":
+        if name == "sops":
+            item = {"key": item["key"], "usage": "key_agreement", "format": "age"}
+        elif name == "mail":
             item["passphrase"] = services.PASSPHRASE
         elif name in ("backup", "alice"):
             item["key_owner"] = f"{name}@example.com"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from cryptography import x509
 
-from simulation import pki, services
+from simulation import age_format, pki, services
 from simulation.hosts import Host
 from simulation.vault_reader import VaultContents
 from simulation.world import World
@@ -216,6 +216,18 @@ class Ledger:
             has_signing_certificate = (os.path.dirname(path), key.key_id) in signing
             shows_signing = contents[path].has_signing_mark or has_signing_certificate
             copies.append(Copy(key, host, path, shows_signing, has_signing_certificate))
+        for path in contents:
+            copies += self._find_identities(host, path, files[path])
+        return copies
+
+    def _find_identities(self, host: Host, path: str, content: bytes) -> list[Copy]:
+        """Return a file's age identities: the first at the file's path, and the others at their locations."""
+        copies: list[Copy] = []
+        for identity in age_format.list_identities(content):
+            key = self.add_key(identity)
+            key.has_messages = True
+            location = f"{path}#age-{key.key_id[:16]}" if copies else path
+            copies.append(Copy(key, host, location, shows_signing=False, has_signing_certificate=False))
         return copies
 
     def _parse(self, content: bytes) -> _FileContent:

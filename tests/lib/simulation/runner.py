@@ -161,7 +161,7 @@ class Simulation:
     def lacks_decryption_key(self, host: Host) -> bool:
         """Return whether the file of one of a host's decryption keys is missing."""
         items = host.list_present_items()
-        return any(items[name]["key"] not in self.state.files for name in items.keys() & {"mail", "backup"})
+        return any(items[name]["key"] not in self.state.files for name in items.keys() & {"mail", "backup", "sops"})
 
     def list_archived_keys(self) -> list[Key]:
         """Return the keys that have a sealed key in the vault, in the order of their creation."""

@@ -96,7 +96,7 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
             places[path] = content + letters.unpack(content)
 
     keys = {copy.key for copy in step.before.copies + step.after.copies}
-    needles = {"the passphrase": [services.PASSPHRASE.encode()]}
+    needles = {"the passphrase": [services.PASSPHRASE.encode()], "an age identity": [b"AGE-SECRET-KEY-1"]}
     needles.update({key.name: _list_encodings(key.private_key) for key in keys})
     everything = b"".join(places.values()).replace(b"\\n", b"").replace(b"\n", b"")
     for secret, encodings in needles.items():

@@ -30,7 +30,7 @@ def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
         for name, item in host.items.items():
             key = Path(item["key"])
             base = f"{item['rotation_dir']}/{key.parent.name}_{key.name}" if "rotation_dir" in item else key
-            if path == item["key"] or path.startswith(f"{base}."):
+            if path == item["key"] or path.startswith((f"{base}.", f"{key}#")):
                 return host, name
     return None
 

@@ -109,8 +109,11 @@ def _declare(simulation: Simulation, copy: Copy) -> None:
     if name not in copy.host.items and suffixes.startswith("key"):
         copy.host.add_item(name)
         return
-    item = {"key": copy.path, "usage": "key_agreement"}
-    if b"ENCRYPTED" in simulation.state.files[copy.path]:
+    path = copy.path.partition("#")[0]
+    item = {"key": path, "usage": "key_agreement"}
+    if b"AGE-SECRET-KEY-1" in simulation.state.files[path]:
+        item["format"] = "age"
+    elif b"ENCRYPTED" in simulation.state.files[path]:
         item["passphrase"] = services.PASSPHRASE
     copy.host.declare(f"stray-{copy.key.name}", item)
 

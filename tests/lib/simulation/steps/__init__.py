@@ -6,7 +6,19 @@
 
 from __future__ import annotations
 
-from simulation.steps import agents, employees, events, incidents, inventory, keys, repairs, retention, routine, sharing
+from simulation.steps import (
+    agents,
+    employees,
+    events,
+    identities,
+    incidents,
+    inventory,
+    keys,
+    repairs,
+    retention,
+    routine,
+    sharing,
+)
 from simulation.steps.registry import STEPS
 
 __all__ = [
@@ -14,6 +26,7 @@ __all__ = [
     "agents",
     "employees",
     "events",
+    "identities",
     "incidents",
     "inventory",
     "keys",

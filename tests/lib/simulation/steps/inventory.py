@@ -55,6 +55,8 @@ def edit_key(simulation: Simulation, choices: Choices) -> None:
     """Set an option of a key, or add a name to its certificate."""
     host, name = choose_item(simulation, choices)
     edit = choices.one("set", [*_EDITS, "names"])
+    if name == "sops" and "algorithm" in _EDITS.get(edit, {}):
+        raise NotApplicable
     provision = choose_provision(host, choices)
     item = host.items[name]
     if edit != "names":
