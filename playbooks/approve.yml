@@ -82,6 +82,9 @@
               goes to {{ row.target }}
           {% endif %}
           {% endfor %}
+          {% for volume in __keyops_preview.volumes %}
+            UNLOCKS:   {{ volume }}
+          {% endfor %}
             of owner:  {{ __keyops_preview.key_owner }}
             to host:   {{ __keyops_preview.host }}
             because:   {{ __keyops_preview.reason }}

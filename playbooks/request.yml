@@ -10,6 +10,7 @@
 #   keys with new locations:       keyops_request_keys ([{key_id, key, pin}])
 #   all keys of one owner:         -e keyops_request_all=true -e keyops_key_owner=alice@example.com
 #   those certified for one address: -e keyops_request_email=alice@example.com -e keyops_key_owner=station
+#   another host's disk key:       -e keyops_request_disk=db1 -e keyops_request_destination=/run/db1-disk.key
 # The request states each key's destination, which the agents see. A key on a token (pkcs11:) uses the PIN from keyops_keys.
 - name: Require a known host in keyops_host
   ansible.builtin.import_playbook: imports/check_hosts.yml

@@ -37,7 +37,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    decisions,
+    disk_requests,
+    stored_requests,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
@@ -137,6 +141,7 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
         f"Reason: {request.reason}",
         f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
         Listing("Archived from:", [_describe_key(revision) for revision in revisions]),
+        Listing("This UNLOCKS", disk_requests.describe_for_agents(revisions_by_key), "."),
         Listing("Keys without a valid record:", unrecorded_ids),
         Listing("Going to:", [location for location in request.places if location]),
         _list_alarms(vault, request.key_ids),

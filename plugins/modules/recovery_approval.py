@@ -187,6 +187,12 @@ results:
       type: list
       elements: str
       returned: success
+volumes:
+  description: The LUKS volumes whose disk keys are requested, each with its UUID and host.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 unreleased:
   description: For each key whose share could not be released, the reason. Keys of other agents are not listed.
   returned: success

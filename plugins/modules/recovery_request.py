@@ -23,8 +23,8 @@ options:
     description:
       - The keys to request.
       - If omitted, the request covers every key that was ever archived for O(key_owner), from any host. This key
-        history is needed to read old mail and files. One approval per agent covers all of it. Frozen keys are skipped
-        with a warning.
+        history is needed to read old mail and files. One approval per agent covers all of it. Frozen keys and disk
+        keys are skipped with a warning.
     type: list
     elements: dict
     suboptions:
@@ -37,15 +37,27 @@ options:
           - The destination of the key, an absolute path or a C(pkcs11:) URI. The agents see it, and
             M(keyops.lifecycle.key_recovery) refuses any other destination.
           - If omitted, the key can be recovered to any file. One request cannot name more than one token.
+          - A disk key requires a path.
           - If the URI has no C(object), the key gets its original label.
         type: str
       pin:
         description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
   key_owner:
-    description: The person or service that the keys belong to, as archived.
+    description: The person or service that the keys belong to, as archived. Required unless O(disk) is set.
     type: str
-    required: true
+  disk:
+    description:
+      - Request the disk key of a LUKS volume instead of O(keys). Give the inventory name of the volume's host, the
+        volume's UUID, both as V(HOST:UUID), or a key ID. That host is not contacted.
+      - If several volumes match, the task fails and lists them. A key that is not known to unlock its volume is
+        requested with a warning.
+    type: str
+    version_added: 1.1.0
+  destination:
+    description: The absolute path on this host to which the key of O(disk) is recovered. Required with O(disk).
+    type: str
+    version_added: 1.1.0
   email:
     description: >-
       Without O(keys), request only those of the owner's keys that have a certificate for this email address. Use it for
@@ -139,6 +151,12 @@ key_owner:
   returned: success
   type: str
   version_added: 1.1.0
+volumes:
+  description: The LUKS volumes whose disk keys are requested, each with its UUID and host.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 expires:
   description: When the request expires (UTC).
   returned: success
@@ -168,7 +186,9 @@ ARGUMENT_SPEC = {
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
     **_options.RECOVERY_REQUEST_KEYS,
-    "key_owner": {"type": "str", "required": True, "no_log": False},
+    "key_owner": {"type": "str", "no_log": False},
+    "disk": {"type": "str"},
+    "destination": {"type": "str"},
     "email": {"type": "str"},
     "reason": {"type": "str", "required": True},
     "expires_in": {"type": "str", "default": "24h"},

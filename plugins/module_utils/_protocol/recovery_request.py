@@ -24,7 +24,9 @@ class Options(StateDirOptions):
 
     agent_files: str | None
     keys: list[KeyItem] | None
-    key_owner: str
+    key_owner: str | None  # the host always receives one
+    disk: str | None
+    destination: str | None
     email: str | None
     reason: str
     expires_in: str

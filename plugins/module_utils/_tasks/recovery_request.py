@@ -146,7 +146,7 @@ def _build_unsigned_request(params: protocol.Options, host: str, certificate: by
     return RecoveryRequest(
         nonce="",
         key_ids=key_ids,
-        key_owner=params["key_owner"],
+        key_owner=params["key_owner"] or "",
         host=host,
         reason=reason,
         created=times.format_time(now),

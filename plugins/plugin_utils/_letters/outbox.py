@@ -24,11 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     Step,
     hash_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
@@ -113,6 +115,9 @@ class Outbox:
 
         name = sent.letter.build_file_name()
         greeting = f"For {addressee.name}. Save this text in a file, and run: keyops-agent answer FILE"
+        if step.name == "approve":
+            for volume in _list_volumes(objects, scope):
+                greeting += f"\nThis request unlocks {volume}."
         message = Message(sent.letter.dump(), objects)
         files = armour.write(armour.LETTER, message, f"{self.directory}/outbox/{name}.letter", greeting)
         return sent, files
@@ -163,6 +168,12 @@ class Outbox:
             for misplaced in sorted(Path(self.directory, "outbox").glob("*.reply*.txt")):
                 lines.append(f"{misplaced} is a reply. Move it to the inbox.")
         return lines
+
+
+def _list_volumes(objects: Mapping[str, bytes], scope: LetterScope) -> list[str]:
+    """Describe the volumes of a letter's disk keys, from the records that it encloses."""
+    enclosed = CarriedVault(dict(objects), on_create=lambda _statements: None)
+    return disk_requests.describe_for_agents(records.read_valid(enclosed, scope.key_ids))
 
 
 def _explain_silence(letters: Sequence[Row]) -> list[str]:

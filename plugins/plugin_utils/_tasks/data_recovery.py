@@ -28,11 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonica
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
+    disk_requests,
     other_owners,
     stored_requests,
     vault_contents,
@@ -104,6 +106,9 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
 
     with task.log.refusals_recorded("recover_data", key_ids), key_recovery.report_damaged_files(unreadable_files):
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        if disk_requests.find_disk_keys(contents.revisions):
+            remedy = offer("use the playbook recover for it", "correct")
+            raise OptionError(f"request_id: this request has a disk key, which decrypts no mail or files; {remedy}")
         relayed_keys = key_recovery.remove_post_quantum_layers(task, contents.keys)
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
             reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))

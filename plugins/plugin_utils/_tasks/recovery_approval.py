@@ -20,7 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     HostReply,
     add_warnings,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+    disk_requests,
+    stored_requests,
+    vault_contents,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import create_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -63,7 +67,8 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
             create_approval(task.vault, request_id, key_id, approval["agent_id"], signed_approval)
 
     alarm_warnings = alarms.list_warnings(alarms.read(task.vault, key_ids))
-    return add_warnings(reply.raw, [*contents.problems, *alarm_warnings])
+    result = {**reply.raw, "volumes": disk_requests.describe_for_agents(contents.revisions)}
+    return add_warnings(result, [*contents.problems, *alarm_warnings])
 
 
 def _call_host(

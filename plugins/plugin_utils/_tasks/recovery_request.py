@@ -4,7 +4,8 @@
 
 """The controller side of recovery_request: choose the keys, and store the signed recovery request in the vault.
 
-1. Read the keys' records and freezes. Without ``keys``, these are all of the owner's archived keys.
+1. Read the keys' records and freezes. Without ``keys`` or ``disk``, these are all of the owner's archived keys,
+   except disk keys.
 2. Decide which of them can be requested.
 3. Have the host create and sign the request.
 4. Write the event, the request, and the files for agents who cannot reach the vault.
@@ -13,7 +14,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -27,10 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
+    disk_requests,
     layered_approvals,
+    released_disk_keys,
     request_files,
     stored_requests,
 )
@@ -70,15 +74,19 @@ class ArchivedKeys:
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Create a recovery request on the owner's host, and store it in the vault."""
+    _check_selection(task.params)
     items = task.params["keys"]
+    key_owner = task.params["key_owner"] or ""
     archived = None
     warnings: list[str] = []
-    if items is not None and task.params["email"]:
-        remedy = offer("give one or the other", "correct")
-        raise OptionError(f"email: it selects among all keys of the owner, and keys names them; {remedy}")
-    if items is None:
+    if task.params["disk"] is not None:
         with task.log.refusals_recorded("request", []):
-            archived, key_ids, warnings = _select_owner_keys(task.vault, task.params["key_owner"], task.params["email"])
+            selected, warnings = disk_requests.select(task.vault, task.params["disk"])
+        key_owner = key_owner or selected.key_owner
+        items = [protocol.KeyItem(key_id=selected.key_id, key=task.params["destination"], pin=None)]
+    elif items is None:
+        with task.log.refusals_recorded("request", []):
+            archived, key_ids, warnings = _select_owner_keys(task.vault, key_owner, task.params["email"])
         items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
     key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
     items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
@@ -91,27 +99,77 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             archived = _read_archived_keys(task.vault, key_ids, records.read_revisions(task.vault, key_ids))
         unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
         records.require_known(task.vault, unfrozen, "keys")
-        require_archived(key_ids, task.params["key_owner"], archived)
+        require_archived(key_ids, key_owner, archived)
         destroyed_archives.require_none(_find_destroyed(task.vault, key_ids))
+        disk_keys = _check_disk_keys(items, archived)
 
         post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, archived.revisions)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair)
-        reply = task.call(protocol.CREATE, relay, keys=items)
+        reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
+    warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {
         **reply.raw,
-        "key_owner": task.params["key_owner"],
+        "key_owner": key_owner,
+        "volumes": [key.description for key in disk_keys],
         "warnings": [*reply.warnings, *layer_warnings, *warnings],
     }
     if task.check_mode:
         return result
 
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
+    if disk_keys:
+        _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
     return _store_request(task, key_ids, reply.relay["envelope"], result)
+
+
+def _check_selection(params: protocol.Options) -> None:
+    """Raise OptionError unless the options select keys in exactly one way."""
+    if params["keys"] is not None and params["email"]:
+        remedy = offer("give one or the other", "correct")
+        raise OptionError(f"email: it selects among all keys of the owner, and keys names them; {remedy}")
+
+    if params["disk"] is None:
+        if params["destination"] is not None:
+            remedy = offer("set keyops_request_disk, or use keyops_request_keys for other keys", "correct")
+            raise OptionError(f"destination: it applies only to a disk key; {remedy}")
+        if params["key_owner"] is None:
+            raise OptionError(f"key_owner: is required unless disk is set; {offer('name the owner', 'correct')}")
+    elif params["keys"] is not None or params["email"]:
+        raise OptionError(f"disk: it cannot be combined with keys or email; {offer('give only one', 'correct')}")
+    elif not (params["destination"] or "").startswith("/"):
+        remedy = offer("set keyops_request_destination to an absolute path, such as /run/disk.key", "correct")
+        raise OptionError(f"destination: a disk key is recovered only to a file that you name; {remedy}")
+
+
+def _check_disk_keys(items: Iterable[protocol.KeyItem], archived: ArchivedKeys) -> list[disk_requests.DiskKey]:
+    """Return the requested disk keys; raise OptionError if one has no file as its destination."""
+    disk_keys = disk_requests.find_disk_keys(archived.revisions)
+    for item in items:
+        if item["key_id"] in disk_keys:
+            disk_requests.require_file(disk_keys[item["key_id"]], item["key"])
+    return list(disk_keys.values())
+
+
+def _note_disk_request(vault: Vault, disk_keys: Iterable[disk_requests.DiskKey], envelope: str) -> None:
+    """Note a request for the rotation of its disk keys, before any agent can approve it."""
+    request = RecoveryRequest.read_unverified(canonical.decode_base64(envelope))
+    note = released_disk_keys.RequestNote(request.compute_id(), request.expires)
+    released_disk_keys.add_note(vault, [key.key_id for key in disk_keys], note)
+
+
+def _omit_disk_keys(key_owner: str, history: KeyHistory) -> tuple[KeyHistory, list[str]]:
+    """Return an owner's history without disk keys, and warnings that name their volumes."""
+    disk_keys = disk_requests.find_disk_keys(history.revisions)
+    warnings = disk_requests.describe_omitted(disk_keys.values())
+    others = {key_id: series for key_id, series in history.revisions.items() if key_id not in disk_keys}
+    if disk_keys and not others:
+        raise ObjectNotFound(f"key_owner: {key_owner!r} has only disk keys. {offer('. '.join(warnings), 'correct')}")
+    return replace(history, revisions=others), warnings
 
 
 def _select_owner_keys(vault: Vault, key_owner: str, email: str | None) -> tuple[ArchivedKeys, list[str], list[str]]:
@@ -123,9 +181,11 @@ def _select_owner_keys(vault: Vault, key_owner: str, email: str | None) -> tuple
     history = key_history.read(vault, key_owner)
     if email:
         history = history.select_by_address(key_owner, email)
+    history, omissions = _omit_disk_keys(key_owner, history)
     archived = _read_archived_keys(vault, history.revisions, history.revisions)
     destroyed = _find_destroyed(vault, history.revisions)
     key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
+    warnings += omissions
 
     if history.other_owners:
         warnings.append(f"this request is incomplete. {history.explain_other_owners(key_owner)}")

@@ -61,11 +61,19 @@ argument_specs:
         elements: dict
         default: []
       keyops_request_all:
-        description: Request every key that was ever archived for C(keyops_key_owner).
+        description: Request every key that was ever archived for C(keyops_key_owner), except disk keys.
         type: bool
         default: false
       keyops_request_email:
         description: Request every key of the owner that has a certificate for this email address.
+        type: str
+        version_added: 1.1.0
+      keyops_request_disk:
+        description: Request the disk key of a LUKS volume, named by its host, its UUID, C(HOST:UUID) or a key ID.
+        type: str
+        version_added: 1.1.0
+      keyops_request_destination:
+        description: The file on this host to which the key of C(keyops_request_disk) is recovered.
         type: str
         version_added: 1.1.0
       keyops_requester_key:

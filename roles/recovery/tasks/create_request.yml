@@ -5,8 +5,10 @@
 - name: Create the recovery request
   keyops.lifecycle.recovery_request:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    keys: "{{ omit if __keyops_asks_for_all | bool else __keyops_wanted.items_to_request }}"
-    key_owner: "{{ __keyops_wanted.key_owner }}"
+    keys: "{{ omit if __keyops_asks_for_all | bool or __keyops_asks_for_disk | bool else __keyops_wanted.items_to_request }}"
+    key_owner: "{{ omit if __keyops_asks_for_disk | bool else __keyops_wanted.key_owner }}"
+    disk: "{{ keyops_request_disk | default(omit) }}"
+    destination: "{{ keyops_request_destination | default(omit) }}"
     email: "{{ keyops_request_email | default(omit) }}"
     reason: "{{ keyops_reason }}"
     expires_in: "{{ keyops_expires_in }}"
@@ -22,11 +24,11 @@
   ansible.builtin.debug:
     msg:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
-      - "Key owner:  {{ __keyops_wanted.key_owner }}"
+      - "Key owner:  {{ keyops_request.key_owner }}{{ ' (' ~ keyops_request.volumes | join(', ') ~ ')' if keyops_request.volumes else '' }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
-      - When they have approved, run the playbook recover with -e keyops_request_id=ID, or restore_host again.
+      - When they have approved, run the playbook recover with -e keyops_request_id=ID{{ '' if keyops_request.volumes else ', or restore_host again' }}.
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
         or ('Agents read the request from the vault. Run the playbook agents for their letters.'

@@ -10,10 +10,11 @@
   ansible.builtin.assert:
     that:
       - not (__keyops_asks_for_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
+      - not (keyops_request_disk is defined and (__keyops_asks_for_all | bool or __keyops_named | length > 0 or keyops_request_places is defined))
       - keyops_request_places is undefined or __keyops_requested_locations | length > 0
     fail_msg: >-
       keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, nor can
-      keyops_request_email, and keyops_request_places must not be empty.
+      keyops_request_email, and keyops_request_places must not be empty. keyops_request_disk cannot be combined with any of them.
     quiet: true
 
 - name: Ensure that the requester has a key and a certificate

@@ -7,7 +7,9 @@ __keyops_named_ids: "{{ keyops_request_key_ids.split(',') if keyops_request_key_
 # The keys that the user has selected explicitly, and not because they are lost.
 __keyops_named: "{{ __keyops_named_ids + keyops_request_keys }}"
 __keyops_asks_for_all: "{{ keyops_request_all | bool or keyops_request_email is defined }}"
-__keyops_asks_for_lost: "{{ keyops_request_places is defined or not (__keyops_asks_for_all | bool or __keyops_named | length > 0) }}"
+__keyops_asks_for_disk: "{{ keyops_request_disk is defined or keyops_request_destination is defined }}"
+__keyops_asks_for_lost: >-
+  {{ keyops_request_places is defined or not (__keyops_asks_for_all | bool or __keyops_asks_for_disk | bool or __keyops_named | length > 0) }}
 # With -e keyops_request_places=/etc/keyops/a.key,/etc/keyops/b.key the value is a string.
 __keyops_requested_locations: "{{ keyops_request_places.split(',') if keyops_request_places is string else keyops_request_places }}"
 # One recovery request for each owner. The role's main tasks leave out the lost keys that already have one.
