@@ -22,6 +22,8 @@ description:
   - Once all requested keys are recovered, the ephemeral key of the recovery request is removed.
   - Each key is recovered with all its archived certificates, because mail messages and EFS files identify the
     certificate rather than the key.
+  - A disk key is verified against its hash, and written as the text that C(cryptsetup --key-file) accepts, with mode
+    V(0600). A passphrase, another mode and a token are refused. The file can be deleted without being reported as lost.
 options:
   request_id:
     description: ID of the recovery request.
@@ -199,6 +201,12 @@ results:
       description: Why the key was not recovered, with C(class) and C(message), or null.
       type: dict
       returned: success
+next_steps:
+  description: For each recovered disk key, how to use it and what to do afterwards. Empty in check mode.
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

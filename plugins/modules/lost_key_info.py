@@ -162,6 +162,12 @@ unknown_host:
   description: A message if no key was ever archived from this host. Otherwise, and with O(places), V(null).
   returned: success
   type: str
+omitted_disks:
+  description: A message for each of the host's volumes that has a disk key, which is never lost. Empty with O(places).
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.1.0
 open_requests:
   description: The unexpired recovery requests of this host, each with C(request_id), C(key_ids) and C(expires).
   returned: success

@@ -13,11 +13,17 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import archived_disks
 import pytest
 import story
 from local_play import CHECKOUT
 from openbao_cluster import Cluster
+from openbao_duties import log_in
 from privileges import run_role
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 DUTIES = ("archiver", "restorer", "auditor")
 
@@ -27,6 +33,7 @@ class Team:
 
     def __init__(self, directory: Path, cluster: Cluster) -> None:
         self.directory = directory
+        self.cluster = cluster
         self.scene = story.create_scene(directory, 2)
         assert "status=0" in run_role(cluster, keyops_vault_audit=False, keyops_recovery_groups=self.scene.groups())
         server = {"backend": "openbao", "url": cluster.nodes[0].url, "ca_cert": str(cluster.ca_cert)}
@@ -100,3 +107,32 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
     output = team.run("restorer", "request", keyops_host="mail1", keyops_reason="lost")
     team.run("restorer", "recover", keyops_host="mail1", keyops_request_id=team.approve(output, "mail1"))
     assert story.openssl("pkey", "-in", team.key, "-pubout") == public_key
+    check_release_of_disk_key(team)
+
+
+def check_release_of_disk_key(team: Team) -> None:
+    """Check that an archiver sees what a restorer has recovered, and gets a remedy under the policy of 1.0.0."""
+    server = {**team.root, "mount": "keyops", "auth_method": "token", "validate_certs": True}
+    server |= {"connections": 4, "timeout": 300}
+    archiver = {**server, "token": log_in(team.cluster, "keyops-archiver")}
+    restorer = {**server, "token": log_in(team.cluster, "keyops-restorer")}
+    key_id, _text = archived_disks.add_key(archiver, team.scene.groups())
+
+    def find_released() -> dict:
+        with open_vault(archiver, True) as vault:
+            return released_disk_keys.find_released(vault, [key_id])
+
+    host = team.scene.machine("rescue1")
+    options = {"disk": "db1", "destination": str(host.folder / "disk.key"), **team.scene.requester(host)}
+    request_id = host.run("recovery_request", vault=restorer, reason="a test", **options)["request_id"]
+    assert not find_released()
+    team.approve(f"Request ID: {request_id}", "db1")
+    assert find_released()[key_id].is_open
+    team.scene.recover(host, request_id, key_id, "disk.key", vault=restorer)
+    assert not find_released()[key_id].is_open
+
+    path = "sys/policies/acl/keyops-archiver"
+    policy = team.cluster.root("GET", path)["data"]["policy"]
+    team.cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/(requests|approvals)/\S+" {[^}]+}', "", policy)})
+    with pytest.raises(VaultForbidden, match="run the playbook vault again"):
+        find_released()

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options, steps, relays and rows of key_recovery. It also has the steps in approvals.py."""
+"""Declare the options, steps, relays and rows of key_recovery. It also has ``LAYER_KEY`` of approvals.py."""
 
 from __future__ import annotations
 
@@ -50,7 +50,13 @@ class Options(StateDirOptions):
     into: IntoOption | None
 
 
-class RecoverRequest(KeysRequest):
+class DiskKeys(TypedDict):
+    """Which of the keys are disk keys, and so are written as text."""
+
+    disk_key_ids: list[str]
+
+
+class RecoverRequest(KeysRequest, DiskKeys):
     """The requested keys, and the log head for their receipts."""
 
     head: LogHead
@@ -82,3 +88,4 @@ class Row(TypedDict):
 
 
 RECOVER: Step[RecoverRequest, RecoverReply, Row] = Step("recover")
+CLOSE: Step[DiskKeys, None, None] = Step("close")

@@ -13,7 +13,7 @@ Step ``recover``:
 4. All keys are decrypted before the first one is written, and a file with another key is never overwritten. A key that
    cannot be decrypted is reported in its row, and does not stop the others.
 5. The receipts are written, then the keys with their usage, then the certificate files (recovered_certificates.py).
-   Wherever a run is interrupted, the next one continues.
+   Wherever a run is interrupted, the next one continues. A disk key gets no receipt, so its file is never expected.
 
 Step ``close`` follows when the controller has written the event. It records the recovered keys in the pending request.
 When all keys are recovered, it removes the ephemeral key. It also removes the ephemeral keys of expired requests.
@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_mode,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    disk_key_files,
     in_memory_recovery,
     keys_into_age_files,
     recovered_certificates,
@@ -59,7 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LAYER_KEY, KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -81,6 +82,7 @@ class _KeyTarget:
     path: str
     options: protocol.KeyItem = field(repr=False)
     present: bool = False
+    is_disk_key: bool = False
 
     @property
     def is_age(self) -> bool:
@@ -151,9 +153,16 @@ def _run_step(task: HostTask[protocol.Options], state_dir: str, tokens: TokenTar
     """Inspect the destination of each key, and then recover the missing keys or close the recovery request."""
     new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     items = _require_unique(_list_items(task))
-    targets = [_inspect_target(item, tokens, new_directory) for item in items]  # 1
+    is_closing = task.step == protocol.CLOSE.name
+    relay = task.read_relay(protocol.CLOSE) if is_closing else task.read_relay(protocol.RECOVER)
+    targets = []
+    for item in items:  # 1
+        if item["key_id"] in relay["disk_key_ids"]:
+            targets.append(_inspect_disk_target(item, new_directory))
+        else:
+            targets.append(_inspect_target(item, tokens, new_directory))
 
-    if task.step == CLOSE.name:
+    if is_closing:
         recovered_ids = {target.key_id for target in targets if target.present}
         _close_request(state_dir, task.params["request_id"], recovered_ids, tokens)
         return FlowResult(False, [])
@@ -191,8 +200,9 @@ def _recover(
 
     to_write = [target for target in missing if target.key_id in recovered]
     if not task.check_mode:
-        receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in to_write]
-        _write_receipts(state_dir, receipts, [_get_location(target.options) for target in to_write])  # 5
+        expected = [target for target in to_write if not target.is_disk_key]
+        receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in expected]
+        _write_receipts(state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
         if new_directory:
             safe_files.create_private_directory(new_directory)
         _write_key_files([target for target in to_write if target.path and not target.is_age], recovered, certificates)
@@ -304,6 +314,15 @@ def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_dir
     return _KeyTarget(key_id, path, item, present=True)
 
 
+def _inspect_disk_target(item: protocol.KeyItem, new_directory: str) -> _KeyTarget:
+    """Check whether a disk key is already in its file, or else that the file can be created."""
+    path, _entry = reference.parse_path_and_name(item["key"])
+    present = disk_key_files.is_present(path, item["key_id"])
+    if not present:
+        recovered_certificates.check_target(path, item, new_directory)
+    return _KeyTarget(item["key_id"], path, item, present=present, is_disk_key=True)
+
+
 def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:
     """Validate the private key in a file and return its public facts, or None if the file does not exist.
 
@@ -330,7 +349,10 @@ def _decrypt_key(
     stored on a PKCS#11 token, it is also verified there as a session object.
     """
     if target.path:
-        return in_memory_recovery.recover_key(target.key_id, pending, relay)
+        recovered = in_memory_recovery.recover_key(target.key_id, pending, relay)
+        if target.is_disk_key:
+            disk_key_files.read_text(recovered.key)  # verified before any key is written, and in check mode
+        return recovered
 
     tokens = _require_tokens(tokens)
     verify_in_token = functools.partial(tokens.verify_wrapped_key, target.key_id, pending.request)
@@ -352,6 +374,10 @@ def _write_key_files(
         recovered = recovered_keys[target.key_id]
         if recovered.key is None:
             raise AssertionError("a key that stays wrapped goes into a token")
+        if target.is_disk_key:
+            text = disk_key_files.read_text(recovered.key)
+            files.append(safe_files.NewFile(target.path, text, 0o600, options["owner"], options["group"]))
+            continue
         key = key_file.bind_usage(recovered.key, recovered.record.usage)
         content = key_file.serialize(key, options["passphrase"])
         if key_bundles.is_requested(options):

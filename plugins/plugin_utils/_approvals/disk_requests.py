@@ -166,7 +166,11 @@ def require_file(key: DiskKey, destination: str | None) -> None:
 def require_plain_file(key: DiskKey, item: key_recovery.KeyItem) -> None:
     """Raise OptionError unless the item describes a file that cryptsetup accepts and only its owner can read."""
     require_file(key, item["key"])
-    inapplicable = {"passphrase": item["passphrase"] is not None, "mode": read_mode(item["mode"]) != 0o600}
+    inapplicable = {
+        "format": item["format"] is not None,
+        "passphrase": item["passphrase"] is not None,
+        "mode": read_mode(item["mode"]) != 0o600,
+    }
     for option, is_set in inapplicable.items():
         if is_set:
             remedy = offer("leave it out", "correct")

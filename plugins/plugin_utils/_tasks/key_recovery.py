@@ -23,7 +23,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
-    CLOSE,
     LAYER_KEY,
     LayerKeyRequest,
     RelayedKey,
@@ -35,8 +34,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
+    disk_requests,
     layered_approvals,
     other_owners,
+    released_disk_keys,
     request_files,
     stored_requests,
     vault_contents,
@@ -64,23 +65,33 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     with task.log.refusals_recorded("recover", key_ids), report_damaged_files(file_problems):
         head = event_log.read_head(task.vault)
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        disk_keys = disk_requests.find_disk_keys(contents.revisions)
+        disk_items = [item for item in items if item["key_id"] in disk_keys]
+        for item in disk_items:
+            disk_requests.require_plain_file(disk_keys[item["key_id"]], item)
         keys = remove_post_quantum_layers(task, contents.keys)
-        in_use = _prepare_identities(task, items, contents)
-        relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use)
+        other_items = [item for item in items if item["key_id"] not in disk_keys]
+        in_use = _prepare_identities(task, other_items, contents)
+        relay = protocol.RecoverRequest(
+            head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use, disk_key_ids=list(disk_keys)
+        )
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
             reply = task.call(protocol.RECOVER, relay, keys=items)
         if not task.check_mode:
             event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
     if event_keys:
         task.log.write("recover", "success", event_keys, f"request {request_id}")
+        recovered_disk_ids = disk_keys.keys() & reply.relay["unclosed"]
+        released_disk_keys.add_note(task.vault, recovered_disk_ids, released_disk_keys.RequestNote(request_id))
         # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
-        task.call(CLOSE, None, keys=items)
+        task.call(protocol.CLOSE, protocol.DiskKeys(disk_key_ids=list(disk_keys)), keys=items)
 
     warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, contents)
     for key_id in sorted(bans.find(task.vault, key_ids)):
         warnings.append(
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )
+    warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
     warnings += contents.problems
     warnings += file_problems
     warnings += known_heads.list_warnings(task.vault)
@@ -91,7 +102,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         other_owners.suggest_on_failure(task.vault, request_id, contents.revisions),
     ):
         _require_all_recovered(task, reply.results, result)
-    return result
+
+    next_steps = []
+    if not task.check_mode:
+        next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
+    return {**result, "next_steps": next_steps}
 
 
 def _prepare_identities(

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import lost_key_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, lost_key_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_history,
     location_notes,
@@ -86,6 +86,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not has_requested_locations and not expected:
         unknown_host = _describe_unknown_host(task)
 
+    omitted_disks = []
+    if not has_requested_locations:
+        omitted_disks = disk_requests.describe_host_volumes(task.vault, task.params["former_host"] or task.host)
+
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
     plan = lost_key_requests.plan(
@@ -98,6 +102,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "open_requests": reply.relay["requests"],
         "open_request_ids": plan.request_ids,
         "unknown_host": unknown_host,
+        "omitted_disks": omitted_disks,
         "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
         "restore_problem": _explain_restore_problem(task.host, rows, bool(plan.request_ids)),
     }

@@ -14,4 +14,6 @@
 
 - name: Show the state of each key
   ansible.builtin.debug:
-    msg: "{{ __keyops_known.results | map(attribute='text') | list or [__keyops_known.unknown_host or 'No archived key belongs on this host.'] }}"
+    msg: >-
+      {{ __keyops_known.results | map(attribute='text') | list + __keyops_known.omitted_disks
+         or [__keyops_known.unknown_host or 'No archived key belongs on this host.'] }}

@@ -72,3 +72,8 @@
          | rejectattr('certificates_path', 'defined') | map(attribute='key')
          | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
   when: keyops_recover_into is not defined and __keyops_without_file | length > 0
+
+- name: Show how to use the recovered disk keys
+  ansible.builtin.debug:
+    msg: "{{ __keyops_recovery.next_steps }}"
+  when: __keyops_recovery.next_steps | length > 0
