@@ -14,6 +14,7 @@ from pathlib import Path
 
 import made_keys
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from outside import build_openssl_environment
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 
@@ -32,7 +33,9 @@ ENTITY = (
 def openssl(*arguments: object, stdin: bytes | None = None) -> bytes:
     """Run openssl, assert that it succeeds, and return its output."""
     command = ["openssl", *(str(argument) for argument in arguments)]
-    done = subprocess.run(command, input=stdin, capture_output=True, check=False, timeout=600)
+    done = subprocess.run(
+        command, input=stdin, env=build_openssl_environment(), capture_output=True, check=False, timeout=600
+    )
     assert done.returncode == 0, f"{command}: {done.stderr.decode(errors='replace')}"
     return done.stdout
 

@@ -29,7 +29,9 @@ PASSWORD = "keystore password"
 
 def keytool(*arguments: object) -> str:
     """Run Java's keytool with the test keystore password, and return its output."""
-    command = ["keytool", "-J-Duser.language=en", *map(str, arguments), "-storepass", PASSWORD, "-noprompt"]
+    # In so short a run, the optimizing compiler costs more than it saves.
+    java_options = ["-J-Duser.language=en", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC"]
+    command = ["keytool", *java_options, *map(str, arguments), "-storepass", PASSWORD, "-noprompt"]
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 

@@ -11,6 +11,7 @@ import subprocess
 from pathlib import Path
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from outside import build_openssl_environment
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
@@ -22,7 +23,8 @@ PASSWORD = "a password of tests"
 
 def openssl(*arguments: object, stdin: bytes | None = None) -> bytes:
     """Run openssl, assert that it succeeds, and return its output."""
-    done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)
+    command = ["openssl", *map(str, arguments)]
+    done = subprocess.run(command, input=stdin, env=build_openssl_environment(), capture_output=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

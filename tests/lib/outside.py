@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 import sqlite3
 import stat
@@ -23,6 +24,8 @@ from pathlib import Path
 _RECEIPT_FIELDS = {"place", "format", "key_id", "usage", "sealed_key", "log_number", "log_digest"}
 _PENDING_REQUEST_FIELDS = {"format", "envelope", "one_time_key", "recovered"}
 _TEMPORARY_FILE_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
+#: The key ID that openssl has found in a file, by the digest of the file's content.
+_key_ids: dict[str, str] = {}
 
 
 def digest(content: bytes) -> str:
@@ -30,13 +33,21 @@ def digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
+def build_openssl_environment() -> dict[str, str]:
+    """Return the environment without the bundle of public CAs, which takes five sixths of ``openssl x509``'s time."""
+    return {**os.environ, "SSL_CERT_FILE": os.devnull}
+
+
 def key_id(path: Path) -> str:
-    """Return the key ID of a key file, and assert that openssl can read the file."""
-    done = subprocess.run(
-        ["openssl", "pkey", "-in", str(path), "-pubout", "-outform", "DER"], capture_output=True, check=False
-    )
-    assert done.returncode == 0, f"{path} is no whole key: {done.stderr.decode()}"
-    return digest(done.stdout)
+    """Return the key ID of a key file, and assert that openssl can read its content."""
+    content = Path(path).read_bytes()
+    content_digest = digest(content)
+    if content_digest not in _key_ids:
+        command = ["openssl", "pkey", "-pubout", "-outform", "DER"]
+        done = subprocess.run(command, input=content, capture_output=True, check=False)
+        assert done.returncode == 0, f"{path} is no whole key: {done.stderr.decode()}"
+        _key_ids[content_digest] = digest(done.stdout)
+    return _key_ids[content_digest]
 
 
 @dataclass

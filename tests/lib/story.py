@@ -23,6 +23,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
 from made_keys import create_key_and_certificate
 from ordinary_user import drop_unreadable_ssh_files
+from outside import build_openssl_environment
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
@@ -78,7 +79,8 @@ def run_flow(module: str, **options: object) -> FlowResult:
 
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
     """Run openssl, assert that it succeeds, and return its standard output."""
-    done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)
+    command = ["openssl", *map(str, arguments)]
+    done = subprocess.run(command, input=stdin, env=build_openssl_environment(), capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout
 

@@ -18,6 +18,7 @@ import pytest
 from asn1crypto import core, csr, parser, pem, x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
+from outside import build_openssl_environment
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
 
@@ -51,7 +52,8 @@ _made: dict[object, bytes] = {}
 
 
 def run(*command: object, stdin: bytes | None = None) -> bytes:
-    return subprocess.run([str(word) for word in command], input=stdin, capture_output=True, check=True).stdout
+    words = [str(word) for word in command]
+    return subprocess.run(words, input=stdin, env=build_openssl_environment(), capture_output=True, check=True).stdout
 
 
 def _once(content: bytes, *command: object) -> bytes:

@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers.pkcs12_kdf import Derivation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -263,6 +264,22 @@ def test_without_cryptodome_a_key_under_rc4_only_decrypts(
     assert (host.folder / "a.txt").read_bytes() == b"Hello"
 
 
+@pytest.fixture
+def _derive_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Compute each result of the KDF once: certtool asks for 600,000 iterations, and each step reads the file."""
+    compute = Derivation._hash_repeatedly
+    results: dict[tuple[str, int, bytes], bytes] = {}
+
+    def compute_once(derivation: Derivation, data: bytes) -> bytes:
+        arguments = (derivation._hash_name, derivation._iterations, data)
+        if arguments not in results:
+            results[arguments] = compute(derivation, data)
+        return results[arguments]
+
+    monkeypatch.setattr(Derivation, "_hash_repeatedly", compute_once)
+
+
+@pytest.mark.usefixtures("_derive_once")
 @pytest.mark.parametrize("cipher", ["3des-pkcs12", "rc2-40", "arcfour"])
 def test_no_password_as_windows_writes_it(scene: story.Scene, cipher: str) -> None:
     """Its keys are derived from no bytes, and not from the terminator of an empty text."""
