@@ -11,6 +11,7 @@ import hashlib
 import os
 from pathlib import Path
 
+import converted_keys
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -62,6 +63,12 @@ def key(workshop) -> Path:
     return workshop.openssh_key("ed25519")
 
 
+def secret_id(workshop, private: Path) -> str:
+    """That of an Ed25519 key is the key ID of its conversion to X25519."""
+    converted = converted_keys.convert_file(private, workshop.folder / "converted.key")
+    return hashlib.sha256(workshop.run("openssl", "pkey", "-in", converted, "-pubout", "-outform", "DER")).hexdigest()
+
+
 def test_places(workshop, key: Path) -> None:
     public = key.with_suffix(".pub").read_text()
     relative = (
@@ -76,13 +83,13 @@ def test_places(workshop, key: Path) -> None:
     central = workshop.folder / "central" / "%U"
     (workshop.sshd / "sshd_config").write_text(f"#AuthorizedKeysFile no\nMatch all\n\tAuthorizedKeysFile {central}\n")
     collected = ssh.collect(workshop.places())
-    assert set(collected.paths[key_id(workshop, key)]) == {str(workshop.folder / path) for path in relative}
+    assert set(collected.paths[secret_id(workshop, key)]) == {str(workshop.folder / path) for path in relative}
     assert collected.not_looked_at == ()
 
 
 def test_links_are_followed_as_sshd_does(workshop, key: Path) -> None:
     (workshop.home / ".ssh/authorized_keys").symlink_to(key.with_suffix(".pub"))
-    assert list(ssh.collect(workshop.places()).paths) == [key_id(workshop, key)]
+    assert list(ssh.collect(workshop.places()).paths) == [secret_id(workshop, key)]
 
 
 def fifo(path: Path) -> None:
