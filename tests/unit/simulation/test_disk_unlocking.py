@@ -7,11 +7,10 @@
 import re
 
 import archived_disks
+import click
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
-
-from keyops_agent import dialogue
 
 VOLUME = f"the LUKS volume {archived_disks.UUID} of db1"
 
@@ -39,10 +38,10 @@ def test_a_disk_key_is_recovered_to_another_host(simulation, monkeypatch):
 
     play("agents")
     shown = []
-    monkeypatch.setattr(dialogue, "print_lines", lambda *lines: shown.extend(lines))
+    monkeypatch.setattr(click, "echo", lambda text="", **_options: shown.append(text))
     agents.answer_all(simulation)
     assert any(VOLUME in letter.read_text() for _agent, letter in world.office.letters)
-    assert f"This UNLOCKS {VOLUME}." in shown
+    assert f"This UNLOCKS {VOLUME}." in " ".join(shown)
     play("agents")
     assert "requests/disk" not in play("status").output
 
