@@ -21,8 +21,9 @@ from dataclasses import dataclass, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import SigningRegisterRefused, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer

@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
