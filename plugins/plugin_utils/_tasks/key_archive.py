@@ -34,7 +34,12 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    RecoveryGroupError,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
@@ -45,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     RecoveryGroupOptions,
     TaskResult,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
@@ -115,6 +121,9 @@ def run(
     params = task.params
     for item in params["keys"]:
         age_items.check(item)
+        if is_disk(item["place"] or ""):  # its recovery would look for a disk key in it
+            remedy = offer("give the key's future path", "correct")
+            raise OptionError(f"place: only disk keys have a location that begins with luks:; {remedy}")
     # Keys that are already archived for such an owner can still be requested.
     refuse_surrounding_whitespace([params["key_owner"], *(item["key_owner"] for item in params["keys"])], "key_owner")
     record_absent_agents(task)

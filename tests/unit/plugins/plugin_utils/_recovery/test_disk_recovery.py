@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import dis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 OTHER_UUID = UUID[:-1] + "b"
@@ -128,6 +128,7 @@ def test_the_alternatives_to_a_doubtful_key_are_named(rescue):
 def test_the_host_may_be_out_of_service(rescue, state):
     with open_vault(rescue.vault, False) as vault:
         host_states.add(vault, "db1", state, "a test")
+        bans.add(vault, {rescue.key_id: "db1"}, "a test")
     rescue.request()
     rescue.approve()
     assert rescue.recover()["changed"]
@@ -258,3 +259,16 @@ def test_a_damaged_note_counts_as_a_recovery(rescue):
     with open_vault(rescue.vault, False) as vault:
         vault.create({f"requests/disk/{rescue.key_id}/1": b"{"})
     assert not rescue.find_release().is_open
+
+
+def test_data_recovery_does_not_use_up_the_request(rescue):
+    rescue.request()
+    seal = {"folder": str(rescue.host.folder / "case"), **rescue.scene.requester(rescue.host)}
+    with pytest.raises(_errors.OptionError, match="has a disk key"):
+        rescue.host.run("data_recovery", request_id=rescue.request_id, seal=seal, sources=[{"src": "/a", "dest": "a"}])
+
+
+def test_a_key_file_cannot_be_archived_as_a_disk_key(rescue):
+    rescue.scene.generate(rescue.host)
+    with pytest.raises(_errors.OptionError, match=r"^place: "):
+        rescue.scene.archive(rescue.host, item={"place": f"luks:{UUID}"})
