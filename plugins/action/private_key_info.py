@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import v
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
 
 
@@ -40,4 +41,5 @@ class ActionModule(LifecycleAction):
         # Credentials are not evaluated, because an auditor may not have them.
         items = VariableScope(self._templar, self._variables).read_items(name, ("device", "retired"))
         validated, _warnings = validation.read({name: _options.DISKS["disks"]}, {name: items})
+        declared_disks.validate(validated[name])
         return run(task, validated[name])

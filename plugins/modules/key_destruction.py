@@ -89,7 +89,8 @@ results:
       returned: success
     state:
       description: V(destroyed), V(gone) when it was destroyed before, V(held), V(not approved), V(expired), or
-        V(archived anew). For the purpose V(protect), V(protected), V(not protected) or V(not approved).
+        V(archived anew); V(in use) for a disk key that a volume depends on.
+        For the purpose V(protect), V(protected), V(not protected) or V(not approved).
       type: str
       returned: success
     missing:

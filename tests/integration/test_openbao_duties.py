@@ -57,6 +57,7 @@ class Team:
             "keyops_vault": {**server, "auth_method": "approle", "logins": logins},
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_state_dir": str(host.folder / "state"),
+            "keyops_audit_crypttab": "",
             "keyops_audit_paths": [str(host.folder)],
             "keyops_keys": [{"key": str(self.key), "usage": "key_agreement", "algorithm": "ec-p256"}],
         }

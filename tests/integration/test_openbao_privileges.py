@@ -38,7 +38,7 @@ approvals/handover/k/OWN/    -   RML      CRML  RML     RMLD      CRML
 approvals/replacement/k/OTHER/ - RML      RML   RML     RMLD      CRML
 events/                 CRML     CRML     CRML  CRML    CRML      CRML
 signing/                CRML     -        RM    CRML    -         CRML
-freezes/k/              CRM      RM       RM    CRML    -         CRML
+freezes/k/              CRM      RM       RM    CRML    RM        CRML
 lifts/k/f/OWN/          RM       RM       CRM   RML     -         CRML
 lifts/k/f/OTHER/        RM       RM       RM    RML     -         CRML
 deliveries/o/           CM       RML      -     ML      -         CRML

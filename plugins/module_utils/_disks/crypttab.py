@@ -31,16 +31,17 @@ def list_headers(path: str, problems: list[str]) -> list[str]:
             fields = [field.decode(errors="replace") for field in line.split()]
             if not fields or fields[0].startswith("#"):
                 continue
-            if len(fields) < 2:
-                problems.append(f"{untrusted_files.format_path(path)}: line {number} names no device")
-                continue
             header = _find_header(*fields[1:4])
-            if header:
+            if header is None:
+                continue
+            if header.startswith("/") and header.isprintable():
                 headers.append(header)
+            else:
+                problems.append(f"{untrusted_files.format_path(path)}: line {number} names no device")
     return headers
 
 
-def _find_header(device: str, key_file: str = "", option_list: str = "") -> str | None:
+def _find_header(device: str = "", key_file: str = "", option_list: str = "") -> str | None:
     options = {}
     for option in option_list.split(","):
         name, _equals, value = option.partition("=")

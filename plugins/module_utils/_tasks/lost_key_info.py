@@ -67,6 +67,7 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
         "search": None,
         "tokens": [],
         "authorized_keys": [],
+        "volumes": None,
         "spool": False,
     }
 

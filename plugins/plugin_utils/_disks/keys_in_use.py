@@ -35,3 +35,9 @@ def find(vault: Vault, notes_by_host: Mapping[str, Sequence[SlotNote]]) -> dict[
             if note.state != FORMER and known.state != host_states.RETIRED:
                 in_use[note.key_id] = f"{host}:{note.device}"
     return in_use
+
+
+def find_among(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> dict[str, str]:
+    """Return the result of ``find`` for these keys only."""
+    notes = read_notes(vault, (revisions[0] for revisions in revisions_by_key.values() if revisions))
+    return {key_id: volume for key_id, volume in find(vault, notes).items() if key_id in revisions_by_key}

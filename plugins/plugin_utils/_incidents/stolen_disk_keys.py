@@ -106,7 +106,11 @@ def describe_exposure(survey: Survey, key_id: str) -> str:
             if key.note and note.digest == key.note.digest and note.state != FORMER and is_other_volume:
                 clones.add(f"{host}:{note.device}")
     if clones:
-        text += f" These clones have their own disk keys, but the same volume key: {', '.join(sorted(clones))}."
+        text += (
+            f" These volumes have their own disk keys, but the same volume key: {', '.join(sorted(clones))}. One that "
+            "was cloned or moved after the enrolment, or whose host was renamed, also has the stolen key's slot: "
+            "provision prints the command that removes it."
+        )
     return text
 
 

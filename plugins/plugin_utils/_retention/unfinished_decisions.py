@@ -66,6 +66,8 @@ def _explain(purpose: str, state: str) -> str:
         collect = offer("collect more approvals with the playbook agents", "collect_replies")
         return f"{collect} (or approve_decision and merge), and {offer('run this again', 'repeat')}"
 
+    if state == "in use":
+        return offer("a volume depends on each, so rotate it or retire the volume, and run this again", "investigate")
     ask = offer("ask for a new decision", "request_decision", purpose=purpose)
     if state == "held":
         release = offer("have the holds released (keyops_purpose=lift_hold)", "request_decision", purpose="lift_hold")

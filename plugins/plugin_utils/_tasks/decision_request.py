@@ -176,9 +176,8 @@ def _find_disk_keys_in_use(vault: Vault, key_ids: Sequence[str]) -> dict[str, st
     in_use = {}
     for start in range(0, len(key_ids), _KEYS_PER_BATCH):
         valid = records.read_valid(vault, key_ids[start : start + _KEYS_PER_BATCH])
-        notes = keys_in_use.read_notes(vault, (revisions[0] for revisions in valid.values() if revisions))
-        in_use.update(keys_in_use.find(vault, notes))
-    return {key_id: in_use[key_id] for key_id in key_ids if key_id in in_use}
+        in_use.update(keys_in_use.find_among(vault, valid))
+    return in_use
 
 
 def _list_keys_to_protect(vault: Vault) -> list[str]:

@@ -5,7 +5,7 @@
 """Destroy the archive of keys when a quorum of their agents has decided so. old_shares.py covers the other purposes.
 
 1. For every revision in use, m agents of a group have approved this decision. A key that has since been archived again,
-   or put on hold, is kept.
+   or put on hold, is kept. So is a disk key that is in use again, as after the restore of a header.
 2. Each key is marked as destroyed, then its holds are checked, and then its sealed keys and shares are destroyed.
    Records, the event log, decisions and approvals remain: they show what was destroyed, and who decided it.
 """
@@ -18,12 +18,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RequestExpired
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    RequestExpired,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_destruction as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
@@ -41,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import (
     destruction_certificate,
@@ -218,6 +224,7 @@ def _destroy(
     in_use = current_revisions.read_current(task.vault, [target.key_id for target in page])
     poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
     states = {target.key_id: _evaluate_target(target, in_use[target.key_id], poll) for target in page}  # 1
+    states.update(dict.fromkeys(_find_disk_keys_in_use(task.vault, in_use), "in use"))
     approved = [target for target in page if states[target.key_id] == "destroyed"]
 
     held = _find_held(task, approved)
@@ -250,6 +257,18 @@ def _destroy(
             state = "gone"
         rows.append(_build_row(target, state, target.key_id in changed, missing))
     return rows
+
+
+def _find_disk_keys_in_use(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> set[str]:
+    """Return those of the keys that a volume depends on, unless their destruction has already begun."""
+    try:
+        key_ids = set(keys_in_use.find_among(vault, revisions_by_key))
+    except VaultForbidden as error:
+        remedy = offer("Have the server's administrator run the playbook vault again", "run", playbook="vault")
+        raise VaultForbidden(f"cannot check whether disk keys are in use: {error}. {remedy}") from error
+    if key_ids:
+        key_ids -= destroyed_archives.find_marked(vault, key_ids)
+    return key_ids
 
 
 def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict[str, str]:

@@ -93,6 +93,20 @@ def test_a_key_can_be_destroyed_only_after_its_host_is_retired(disk_site):
     request_destruction(disk_site, succeeds=True)
 
 
+def test_a_key_that_a_restored_header_needs_again_is_not_destroyed(disk_site, simulation):
+    backup = disk_site.image.read_bytes()
+    disk_site.run("rotate", rotate_key_ids=[disk_site.key_id])
+    assert "1 keys are left out" in request_destruction(disk_site, succeeds=True).screen
+    decision = {"purpose": "destroy", "decision_id": simulation.read_last_id("decision_id")}
+    disk_site.exchange_letters()
+    disk_site.image.write_bytes(backup)
+    assert disk_site.audit() == []
+    assert "1 key(s) in use" in disk_site.run("decide", succeeds=False, **decision).message
+    disk_site.run("rotate", rotate_key_ids=[disk_site.key_id])
+    disk_site.run("decide", **decision)
+    assert disk_site.read_states() == ["protected"]
+
+
 def test_a_handover_needs_no_new_slot(disk_site):
     del disk_site.item["passphrase"]
     disk_site.world.office.replace("anna")
