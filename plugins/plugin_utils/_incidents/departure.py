@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
@@ -133,7 +134,8 @@ class Departure:
         own_items = [item for item in items if self.owner in item.people]
         certified = {certificate.key_id for certificate in selected.certificates}
         archived = (selected.key_ids | certified) & known.archived
-        uncertified = _describe_keys(known, selected.key_ids - certified)
+        disk_keys = {key_id for key_id in archived if locations.is_disk(known.latest[key_id].location)}
+        uncertified = _describe_keys(known, selected.key_ids - certified - disk_keys)
         uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
         related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
         return [

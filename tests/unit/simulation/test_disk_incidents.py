@@ -107,6 +107,12 @@ def test_a_key_that_a_restored_header_needs_again_is_not_destroyed(disk_site, si
     assert disk_site.read_states() == ["protected"]
 
 
+def test_a_departure_expects_no_certificate_for_a_disk_key(disk_site):
+    disk_site.run("provision", key_owner="alice@example.com")
+    report = report_theft(disk_site, departed_owner="alice@example.com")
+    assert "host1:luks:" in report and "certificate" not in report
+
+
 def test_a_handover_needs_no_new_slot(disk_site):
     del disk_site.item["passphrase"]
     disk_site.world.office.replace("anna")
