@@ -27,6 +27,8 @@ _DEFINED_BY_PLAYBOOK = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", r
 #: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a
 #: workflow get the statistics of the playbook verify_log.
 _INPUTS = {"keyops_request", "keyops_log_head"}
+#: Facts that plugins set. Ansible also provides them as variables, and may cache them for later runs.
+_FACTS = {"keyops_age_recipients"}
 
 
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
@@ -35,7 +37,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
     Args:
         given: The names that the user has set. A read-only variable among them counts as unknown.
     """
-    names = {name for name in variables if name.startswith(PREFIX)}
+    names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
     unknown = names - _list_all()
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))

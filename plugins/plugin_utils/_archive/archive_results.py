@@ -68,7 +68,7 @@ def describe_refused_identities(refused: list[ArchiveDecision]) -> TaskResult:
     """Return the members of the failure for refused age identities, which do not stop the others in their files."""
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
     remedy = offer("Move each such line to a file that is not archived", "correct")
-    message = f"{len(refused)} age identities may not be archived (any others were): {reasons.rstrip('.')}. {remedy}"
+    message = f"Not archived, although any other identities were: {reasons.rstrip('.')}. {remedy}"
     return {"failed": True, "error_class": get_refusal_class(refused[0]), "msg": message}
 
 

@@ -124,7 +124,7 @@ def test_old_data_opens_after_a_rotation_and_the_loss_of_the_host(fleet):
     fleet.item.update(mode="0640", restart=["gateway"], key_owner="backups")
     assert not re.search(r"age1\w{58}", fleet.run("provision", check_mode=True).output)
     screen = fleet.change("provision").screen
-    assert fleet.recipients[0] in screen
+    assert fleet.recipients[0] in screen and "no such variable" not in screen
     message = tool("age", "-r", fleet.recipients[0], data=b"old")
     screen = fleet.change("rotate", keyops_rotate_key_ids=fleet.key_ids).screen
     assert fleet.recipients[0] in screen and list(fleet.path.parent.iterdir()) == [fleet.path]

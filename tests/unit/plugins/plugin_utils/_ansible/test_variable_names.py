@@ -81,3 +81,8 @@ def test_the_nearest_name(written: str, meant: str) -> None:
 def test_known_internal_and_registered_variables_are_no_mistakes() -> None:
     known = dict.fromkeys((*OPTIONS, "keyops_rotation", "keyops_switched", "__keyops_row", "ansible_host"))
     assert variable_names.find_unknown({**known, "keyops_mine": {"changed": False, "results": []}}) == []
+
+
+def test_a_fact_of_the_collection_is_no_mistake() -> None:
+    facts: dict[str, object] = {"keyops_age_recipients": {}}
+    assert variable_names.find_unknown(facts, given=facts) == []
