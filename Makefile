@@ -21,7 +21,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # Together, these take about as long as it does, so that neither core idles.
 with_leak_hunt := static unit-host ansible-lint
 # The longest first. The last two never wait, and use what the last tests leave of the cores.
-side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm simulate story sanity docs
+side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm molecule-luks-and-age simulate story sanity docs
 at_once := $(MAKE) --output-sync=target -o collection -o setup -o agent -o newest-environment
 # Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
 needs := tests/tools/needs
@@ -89,7 +89,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) -j 2 \
-		repetitions simulate systemd hashicorp molecule-fleet-hashicorp ten-years-variants released-demos without-linux
+		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux
 
 .PHONY: repetitions
 repetitions: setup
@@ -100,6 +100,11 @@ repetitions: setup
 systemd: ## Let a timer renew nginx's certificate under real systemd, in an emulated machine (root)
 	$(step) "systemd: a timer, nginx and a failed restart in an emulated machine"
 	@$(run) $(needs) $@ root debootstrap qemu-system-x86 e2fsprogs -- tests/tools/stage systemd tests/systemd/run
+
+.PHONY: systemd-unlock
+systemd-unlock: setup ## Type a recovered disk key at systemd's prompt while an emulated machine boots (root)
+	$(step) "systemd: a recovered disk key unlocks a volume during boot"
+	@$(run) tests/tools/stage systemd-unlock pytest tests/systemd/test_unlock.py
 
 .PHONY: coverage
 coverage: newest-environment ## Report the branch coverage of plugins/ by the unit tests; the pages are in .build/coverage/
@@ -280,6 +285,16 @@ molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host,
 	$(step) "molecule: data_recovery (two SSH hosts, 1,000 mails under three generations of keys)"
 	@$(run) $(needs) $@ $(fleet) ntfs-3g fuse3 -- \
 		tests/tools/stage molecule-data_recovery $(warm) molecule test --scenario-name data_recovery
+
+.PHONY: molecule-luks-and-age
+molecule-luks-and-age: setup ## Recover a lost SSH host's disk key and age identity to another host, with OpenBao (root)
+	$(step) "molecule: luks_and_age (two SSH hosts, a LUKS image, an age backup)"
+	@$(run) $(needs) $@ $(fleet) cryptsetup-bin e2fsprogs age systemd -- \
+		tests/tools/stage molecule-luks_and_age $(warm) molecule test --scenario-name luks_and_age
+
+.PHONY: molecule-luks-and-age-sqlite
+molecule-luks-and-age-sqlite: setup ## Run the scenario luks_and_age with a SQLite vault (root)
+	@KEYOPS_TEST_BACKEND=sqlite $(MAKE) -o setup molecule-luks-and-age
 
 .PHONY: integration
 integration: setup agent ## Run the other integration tests

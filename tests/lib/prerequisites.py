@@ -76,7 +76,7 @@ PACKAGES = {
     "sqlite3": ("sqlite3",),
     "ssss": ("ssss-combine",),
     "swtpm": ("swtpm",),
-    "systemd": ("systemd-analyze",),
+    "systemd": ("systemd-analyze", "systemd-cryptenroll"),
     "tcpdump": ("tcpdump",),
     "tpm2-abrmd": ("tpm2-abrmd",),
     "vsmartcard-vpcd": ("/usr/lib/pcsc/drivers/serial/libifdvpcd.so",),
