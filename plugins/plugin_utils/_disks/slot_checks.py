@@ -70,7 +70,7 @@ def check(notes: Sequence[SlotNote], volumes: Sequence[Volume]) -> list[SlotNote
     A former key whose slot is found is valid again, so the caller omits retired volumes.
     """
     checked = [_check_note(note, volumes) for note in notes]
-    protected = set()
+    protected: set[str] = set()
     for note in checked:
         if note.state == VALID:
             protected.update((note.uuid, note.device))

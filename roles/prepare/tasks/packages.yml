@@ -26,7 +26,8 @@
     - name: Explain the failure
       ansible.builtin.fail:
         msg: >-
-          {{ [__keyops_to_install, __keyops_disk_packages] | flatten | join(', ') }} cannot be installed: {{ ansible_failed_result.msg | default('see above') }}.
+          {{ [__keyops_to_install, __keyops_disk_packages] | flatten | join(', ') }} cannot be installed:
+          {{ ansible_failed_result.msg | default('see above') }}.
           {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
           To use other package names, set keyops_packages and keyops_token_packages.
 
