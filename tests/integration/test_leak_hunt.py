@@ -23,7 +23,16 @@ import prerequisites
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from leak_hunt import bad_input, data_story, key_numbers, rotation_story, short_secrets, story
+from leak_hunt import (
+    age_identities,
+    bad_input,
+    data_story,
+    disk_keys,
+    key_numbers,
+    rotation_story,
+    short_secrets,
+    story,
+)
 from leak_hunt.fleet import Fleet
 from leak_hunt.hunter import Haystack, Hit, search
 from leak_hunt.needles import Secret
@@ -53,7 +62,7 @@ class Hunted:
 
 @pytest.fixture(name="hunted", scope="module")
 def _hunted() -> Iterator[Hunted]:
-    prerequisites.require(*prerequisites.FLEET, "tcpdump", "ripgrep")
+    prerequisites.require(*prerequisites.FLEET, "tcpdump", "ripgrep", "cryptsetup-bin", "e2fsprogs", "age")
     with Fleet("leak", 2) as fleet:
         world = World(fleet)
         planted = Planted(world)
@@ -67,6 +76,8 @@ def _hunted() -> Iterator[Hunted]:
             short = short_secrets.play(world, story.passphrase_of(world, "host2 signature"))
             planted.during_the_story(sampler)
         story.add_shares(world)
+        disk_keys.add_secrets(world)
+        disk_keys.add_one_time_keys(world, sampler)
         hunted = Hunted(world, planted, rotation, bad, short)
         with planted.afterwards():
             sources = [world.haystacks(), traffic.haystacks(), sampler.haystacks(), syslog.haystacks()]
@@ -148,10 +159,33 @@ def test_rotated_keys_are_where_they_belong(hunted: Hunted) -> None:
     assert known >= {f"host1 {name}.key {ids[name][:8]}" for ids in (old, new) for name in ids}
 
 
+def test_of_all_disk_keys_only_the_recovered_one_is_in_a_file(hunted: Hunted) -> None:
+    # A killed run may have archived another key.
+    assert len(disk_keys.read_sealed_keys(hunted.world, "host1")) >= 2
+    assert len(disk_keys.read_sealed_keys(hunted.world, "host2")) == 1
+    hits = {(hit.secret, hit.place) for hit in hunted.hits if " disk key " in hit.secret}
+    assert [place for _secret, place in hits] == [f"host1 {disk_keys.RECOVERED}"]
+
+
+def test_the_one_time_keys_of_enrolments_were_searched_for(hunted: Hunted) -> None:
+    assert any(hit.secret.startswith(disk_keys.ONE_TIME_KEY) for hit in hunted.hits)
+
+
+@pytest.mark.parametrize(("host", "count"), [("host1", 2), ("host2", 1)])
+def test_age_identities_are_only_in_their_file(hunted: Hunted, host: str, count: int) -> None:
+    hits = {(hit.secret, hit.place) for hit in hunted.hits if hit.secret.startswith(f"{host} age identity ")}
+    assert [place for _secret, place in hits] == [f"{host} {age_identities.FILE}"] * count
+
+    # The hunt has decoded the same bytes as the product.
+    receipts = hunted.world.fleet.root(host) / "var/lib/keyops/receipts"
+    archived = {f"{host} age identity {path.name[:8]}: text" for path in receipts.iterdir()}
+    assert {secret for secret, _place in hits} <= archived
+
+
 def test_what_a_rotation_remembers_was_searched(hunted: Hunted) -> None:
     remembered = re.compile(r"temporary file host1 .*/var/lib/keyops/rotations/[0-9a-f]{32}\.json")
     sizes = [size for place, size in hunted.searched if remembered.fullmatch(place)]
-    assert len(sizes) == len(rotation_story.KEYS)
+    assert len(sizes) == len([*rotation_story.KEYS, age_identities.FILE])
     assert min(sizes) > 0
 
 

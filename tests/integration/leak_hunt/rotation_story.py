@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys of host1 are rotated: two that decrypt stay for reading, two that sign are destroyed; with kills on the way."""
+"""Keys of host1 are rotated: two that decrypt stay for reading, two that sign are destroyed; with kills on the way.
+
+The same runs rotate its age identity and replace its disk key.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from leak_hunt import data_story, key_numbers, story
+from leak_hunt import age_identities, data_story, disk_keys, key_numbers, story
 from leak_hunt.world import HERE, World
 
 #: Of host1. In clear are agreement and seal.
@@ -39,9 +42,10 @@ def play(world: World) -> Rotation:
     for name in story.CERTIFIED:
         (folder / f"{name}.pem").write_bytes(data_story.issue(world, folder / f"{name}.csr"))
     old, seal = _key_ids(world), (folder / "seal.key").read_bytes()
+    key_files = [f"/etc/keyops/{name}.key" for name in KEYS]
     variables = {
         "keyops_hosts": "host1",
-        "keyops_rotate_only": [f"/etc/keyops/{name}.key" for name in KEYS],
+        "keyops_rotate_only": [*key_files, age_identities.FILE, disk_keys.DEVICE],
         "keyops_rotate_before": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
         "keyops_rotation_certify": str(HERE / "plays" / "rotation_certify.yml"),
         "keyops_rotation_notify": str(HERE / "plays" / "rotation_notify.yml"),

@@ -19,7 +19,7 @@ from collections import defaultdict
 from pathlib import Path
 
 from Cryptodome.Protocol.SecretSharing import Shamir
-from leak_hunt import key_numbers
+from leak_hunt import age_identities, disk_keys, key_numbers
 from leak_hunt.needles import Secret
 from leak_hunt.short_secrets import LENGTHS
 from leak_hunt.world import AGENTS, World
@@ -98,7 +98,12 @@ def _write_keys(world: World, host: str, rows: list[tuple]) -> None:
         if name == "issued":
             item["issuer"] = _make_issuer(world, file)
         keys.append(item)
-    world.write(f"inventory/host_vars/{host}.yml", {"leak_passphrases": passphrases, "keyops_keys": keys})
+    variables = {
+        "leak_passphrases": passphrases,
+        "keyops_keys": [*keys, age_identities.ITEM],
+        "keyops_disks": [disk_keys.create_volume(world, host, file)],
+    }
+    world.write(f"inventory/host_vars/{host}.yml", variables)
 
 
 def _make_issuer(world: World, inventory_file: Path) -> dict:
@@ -120,6 +125,7 @@ def look_at_keys(world: World) -> None:
         for path in sorted((world.base / "agents" / agent).glob("*.key")):
             world.add_key(f"{agent} {path.name}", path.read_bytes(), opened_by[f"{agent}: passphrase"])
     for host in world.fleet.hosts:
+        age_identities.add_secrets(world, host)
         for path in sorted((world.fleet.root(host) / "etc/keyops").iterdir()):
             named = _KEY_FILE.fullmatch(path.name)
             if named is None:
@@ -139,6 +145,7 @@ def play(world: World) -> None:
     prepare(world)
     world.play("enrol", debug=True)
     world.prepared = time.time()
+    age_identities.generate(world, "host2")
     look_at_keys(world)
     world.play("keyops.lifecycle.provision", "--check", "--diff")
     world.play("keyops.lifecycle.provision", "--diff", debug=True)
@@ -170,10 +177,15 @@ def certify(world: World, host: str) -> None:
 
 
 def _lose_and_ask(world: World) -> str:
-    lost = ["/etc/keyops/encryption.key", "/etc/keyops/agreement.key"]
+    lost = ["/etc/keyops/encryption.key", "/etc/keyops/agreement.key", age_identities.FILE]
     for path in lost:
         (world.fleet.root("host1") / path[1:]).unlink()
-    options = ["-e", "keyops_host=host1", "-e", "keyops_reason=lost", "-e", json.dumps({"keyops_request_places": lost})]
+    (disk_key_id,) = disk_keys.read_sealed_keys(world, "host1")
+    wanted = {
+        "keyops_request_places": lost,
+        "keyops_request_keys": [{"key_id": disk_key_id, "key": disk_keys.RECOVERED}],
+    }
+    options = ["-e", "keyops_host=host1", "-e", "keyops_reason=lost", "-e", json.dumps(wanted)]
     output = world.play("keyops.lifecycle.request", *options, debug=True)
     match = re.search(r"Request ID: +([0-9a-f]{64})", output)
     assert match

@@ -24,8 +24,16 @@ from leak_hunt.hunter import Haystack
 _PROC = Path("/proc")
 #: Looks at a new process: it may be seen first between fork and exec.
 _LOOKS = 5
-#: Where programs put files for a moment, and where rotations are remembered while they last.
-_TEMPORARY = ("tmp", "var/tmp", "dev/shm", "root/.ansible", "home/ops/.ansible", "var/lib/keyops/rotations")
+#: Where programs put files for a moment, and where rotations and enrolments keep their state while they last.
+_TEMPORARY = (
+    "tmp",
+    "var/tmp",
+    "dev/shm",
+    "root/.ansible",
+    "home/ops/.ansible",
+    "var/lib/keyops/rotations",
+    "var/lib/keyops/disks",
+)
 
 
 class Sampler:
