@@ -480,8 +480,8 @@ class Scene:
     def ask(self, host: Machine, key_ids: list[str], owner: str | None = None, **options: object) -> str:
         """Create a host's request to recover these archived keys of ``owner`` (by default the host); return its ID."""
         options = {"key_owner": owner or host.name, "reason": "a test", **self.requester(host), **options}
-        keys = [{"key_id": key_id} for key_id in key_ids]
-        return host.run("recovery_request", keys=keys, **options)["request_id"]
+        options.setdefault("keys", [{"key_id": key_id} for key_id in key_ids])
+        return host.run("recovery_request", **options)["request_id"]
 
     def recover(self, host: Machine, request_id: str, key_id: str, name: str = "mail.key", **options: object) -> dict:
         """Restore the archived key ``key_id`` to the host's file ``name`` under an approved request; return the result.

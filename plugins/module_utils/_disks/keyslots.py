@@ -49,9 +49,10 @@ def explain_concurrent_change() -> DiskError:
 def require_room(volume: Volume) -> None:
     """Raise DiskError if a header cannot take another slot."""
     if not volume["has_room"]:
+        remedy = offer("Remove a slot that you do not need, and run again", "repeat")
         raise DiskError(
-            "its table of keyslots is full, so nothing was changed. Remove a slot that you do not need, and run "
-            f"again: cryptsetup luksKillSlot {headers.quote(volume['device'])} NUMBER"
+            f"its table of keyslots is full, so nothing was changed. {remedy}: "
+            f"cryptsetup luksKillSlot {headers.quote(volume['device'])} NUMBER"
         )
 
 

@@ -55,20 +55,23 @@ def read_status_file(world: World) -> dict:
         return json.loads(path.read_text())
 
 
-def can_recover(world: World, key_id: str, owner: str) -> bool:
+def can_recover(world: World, key_id: str, owner: str, disk_key: bytes | None = None) -> bool:
     """Return whether the product restores a key to a new host once all of today's agents have tried to approve."""
     with _copy_scene(world) as scene:
         host = scene.machine("new")
         shutil.copy(world.officer_key, host.folder / "requester.key")
         shutil.copy(world.officer_certificate, host.folder / "requester.pem")
+        destination = {"keys": [{"key_id": key_id, "key": str(host.folder / "mail.key")}]} if disk_key else {}
         try:
-            request_id = scene.ask(host, [key_id], owner=owner)
+            request_id = scene.ask(host, [key_id], owner=owner, **destination)
             for agent in world.office.list_current():
                 with contextlib.suppress(RecoveryError):  # the agent has no share
                     agent.files.approve(scene.vault_path, request_id, owner)
             scene.recover(host, request_id, key_id)
         except (RecoveryError, Refusal, ObjectNotFound, FormatError):
             return False
+        if disk_key:
+            return (host.folder / "mail.key").read_bytes() == disk_key
         content = (host.folder / "mail.key").read_bytes()
         (recovered,) = age_format.list_identities(content) or [services.load_private_key(content)]
         return pki.compute_key_id(recovered.public_key()) == key_id

@@ -10,6 +10,7 @@ import shutil
 from pathlib import Path
 
 from simulation import services
+from simulation.volumes import Volume
 
 #: By the name of a key, the service that uses it and how that is notified.
 _SERVICES = {
@@ -45,6 +46,7 @@ class Host:
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
         self.variables: dict = {}
+        self.volume: Volume | None = None
         self.boots = 0
         self.is_reachable = True
         self.is_out_of_service = False
@@ -105,6 +107,16 @@ class Host:
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
         self.declare(name, item)
         return item
+
+    def add_volume(self) -> Volume:
+        """Format a LUKS volume, and declare it."""
+        self.volume = Volume(self.directory.with_suffix(".img"))
+        self.variables["keyops_disks"] = [self.volume.item]
+        return self.volume
+
+    def has_attached_volume(self) -> bool:
+        """Return whether the host sees a LUKS volume."""
+        return self.volume is not None and self.volume.is_attached
 
     def list_copyable_keys(self) -> list[str]:
         """Return the names of the keys for ``copy_key``: those of a known kind whose key and certificate exist."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from cryptography import x509
+from cryptography.hazmat.primitives import serialization
 
 from simulation import age_format, pki, services
 from simulation.hosts import Host
@@ -35,6 +36,7 @@ class Key:
         is_written_off: Whether a person has asked to write off its archive.
         signs_in_keystore: Whether the key is in a PKCS#12 file together with a certificate for signing.
         original_id: The ID of the Ed25519 key from which the key was converted, or None.
+        disk_key: The LUKS recovery key that the key carries, or None.
     """
 
     name: str
@@ -46,6 +48,7 @@ class Key:
     is_written_off: bool = False
     signs_in_keystore: bool = False
     original_id: str | None = None
+    disk_key: bytes | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True)
@@ -182,6 +185,10 @@ class Ledger:
             own_files = _read_files(host.directory)
             copies += self._find_copies(host, own_files)
             files.update(own_files)
+            if host.has_attached_volume():
+                files[str(host.volume.path)] = host.volume.read_version()
+        vault = VaultContents(world.vault_path)
+        self._add_disk_keys(vault)
 
         crl = world.authority.read_crl()
         revoked = {entry.serial_number for entry in crl or ()}
@@ -191,7 +198,20 @@ class Ledger:
             issued.update(key.certificates)
             for serial in revoked.intersection(key.certificates):
                 self.revoked[serial] = key.certificates[serial]
-        return State(VaultContents(world.vault_path), files, copies, crl, revoked, self._ever_revoked, issued)
+        return State(vault, files, copies, crl, revoked, self._ever_revoked, issued)
+
+    def _add_disk_keys(self, vault: VaultContents) -> None:
+        """Learn the new disk keys from the vault, since they exist nowhere else."""
+        for key_id, revisions in vault.records.items():
+            if key_id not in self.keys and revisions[0]["place"].startswith("luks:"):
+                pkcs8 = vault.decrypt(key_id, self._world.office.agents.values())
+                key = self.add_key(serialization.load_der_private_key(pkcs8, None))
+                key.disk_key = pkcs8[-71:]
+
+    def list_disk_keys(self, state: State, host: Host) -> list[Key]:
+        """Return the disk keys that the vault has under a host's present name, oldest first."""
+        archived = [key for key in self.keys.values() if key.disk_key and key.key_id in state.vault.records]
+        return [key for key in archived if state.vault.records[key.key_id][0]["host"] == host.name]
 
     def _find_copies(self, host: Host, files: dict[str, bytes]) -> list[Copy]:
         contents = {}

@@ -129,6 +129,7 @@ class StatusCheck:
             if situation not in self._tried:
                 self._tried.add(situation)
                 owners = {revision["key_owner"] for revision in revisions}
-                is_recovered = any(drill.can_recover(self._world, key_id, owner) for owner in owners)
+                disk_key = self._ledger.keys[key_id].disk_key if key_id in self._ledger.keys else None
+                is_recovered = any(drill.can_recover(self._world, key_id, owner, disk_key) for owner in owners)
                 require(claim == is_recovered, "1: status", detail)
                 yield f"1: a real recovery {'succeeds' if is_recovered else 'fails'}"

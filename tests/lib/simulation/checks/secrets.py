@@ -10,6 +10,7 @@ import base64
 import functools
 from collections.abc import Iterator
 
+import luks_images
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from simulation import letters, services
@@ -98,6 +99,8 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
     keys = {copy.key for copy in step.before.copies + step.after.copies}
     needles = {"the passphrase": [services.PASSPHRASE.encode()], "an age identity": [b"AGE-SECRET-KEY-1"]}
     needles.update({key.name: _list_encodings(key.private_key) for key in keys})
+    needles["a disk's passphrase"] = [luks_images.PASSPHRASE.encode()]
+    needles["a disk key"] = [key.disk_key for key in step.ledger.keys.values() if key.disk_key]
     everything = b"".join(places.values()).replace(b"\\n", b"").replace(b"\n", b"")
     for secret, encodings in needles.items():
         for needle in encodings:

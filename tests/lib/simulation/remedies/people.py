@@ -147,7 +147,7 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
         if row["obstacle"] == "condemned":
             continue  # for this key, the status asks to complete its destruction
         can_be_archived = row["obstacle"] != "frozen" and find_archivable_copy(simulation, key)
-        if can_be_archived or simulation.state.vault.can_open(key.key_id, able):
+        if can_be_archived or (not key.disk_key and simulation.state.vault.can_open(key.key_id, able)):
             continue
         key.is_written_off = True
         simulation.run(Run("agents", {"keyops_write_off": [key.key_id], "keyops_reason": "too many agents are lost"}))
@@ -194,7 +194,7 @@ def _decide(simulation: Simulation, purpose: str, key: Key) -> None:
 def list_keys_for_former_agents(simulation: Simulation) -> list[Key]:
     """Return the keys for which the status finds no quorum, but which former agents could help to recover."""
     able = [agent for agent in simulation.world.office.agents.values() if agent.has_keys]
-    keys = [key for key, row in _list_unrecoverable(simulation) if row["obstacle"] == "no_quorum"]
+    keys = [key for key, row in _list_unrecoverable(simulation) if row["obstacle"] == "no_quorum" and not key.disk_key]
     return [key for key in keys if simulation.state.vault.can_open(key.key_id, able)]
 
 

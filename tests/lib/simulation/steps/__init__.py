@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from simulation.steps import (
     agents,
+    disks,
     employees,
     events,
     identities,
@@ -24,6 +25,7 @@ from simulation.steps.registry import STEPS
 __all__ = [
     "STEPS",
     "agents",
+    "disks",
     "employees",
     "events",
     "identities",

@@ -224,7 +224,7 @@ def answer_request(simulation: Simulation, request: Path, certificate: Path) -> 
 def recover_key(simulation: Simulation, choices: Choices) -> None:
     """Request any archived key, collect the approvals, and recover it to a directory of its own."""
     host = choices.one("host", simulation.world.hosts)
-    key = choices.one("key", simulation.list_archived_keys())
+    key = choices.one("key", [key for key in simulation.list_archived_keys() if not key.disk_key])
     manner = Manner.choose(choices)
     owner = simulation.state.vault.records[key.key_id][-1]["key_owner"]
     variables = {"keyops_host": host.name, "keyops_key_owner": owner, "keyops_reason": "old mail"}

@@ -1,0 +1,53 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The promises about LUKS volumes. cryptsetup decides what opens one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import luks_images
+
+from simulation import drill
+from simulation.checks.transition import Transition, require
+
+
+def check_volumes_stay_openable(step: Transition) -> Iterator[str]:
+    """Require that the owner's passphrase works after every run that has changed a header, even a killed one."""
+    changed = step.list_changed_files()
+    for host in step.world.machines:
+        if host.volume and str(host.volume.path) in changed:
+            require(host.volume.opens(luks_images.PASSPHRASE), "1: locked volume", f"on {host.name}")
+            require(step.run.playbook != "retire_host", "1: retired volume", f"{host.name} has other keyslots")
+            yield "1: the passphrase opens a changed volume"
+
+
+def check_success_means_protected(step: Transition) -> Iterator[str]:
+    """Require that, after a successful run, the status names a key that opens the volume and can be recovered."""
+    hosts = [host for host in step.list_hosts() if host.has_attached_volume()]
+    if not hosts or not step.is_success_of("provision", "archive", "rotate"):
+        return
+    rows = {(row["host"], row["uuid"]): row for row in drill.read_status_file(step.world)["volumes"]}
+    for host in hosts:
+        row = rows[host.name, luks_images.read_uuid(host.volume.path)]
+        expected = ("protected",) if step.run.playbook == "rotate" else ("protected", "released")
+        require(row["state"] in (*expected, "not_recoverable"), "1: volume's status", str(row))
+        key = step.ledger.keys[row["key_id"]]
+        require(host.volume.opens(key.disk_key), "1: stale disk key", f"{key.name} of {host.name}")
+        can_open = step.after.vault.can_open(key.key_id, step.world.office.list_current())
+        require(can_open, "1: false success", f"today's agents cannot recover {key.name}")
+        yield f"1: a volume is protected after {step.run.playbook} has succeeded"
+
+
+def check_stolen_disk_keys(step: Transition) -> Iterator[str]:
+    """Require that a stolen disk key no longer opens its host's volume once ``compromise`` has succeeded."""
+    if not step.is_success_of("compromise") or "keyops_compromised_keys" not in step.run.variables:
+        return
+    for host in step.world.hosts:
+        if host.is_out_of_service or not host.has_attached_volume():
+            continue
+        for key in set(step.list_reported_keys()).intersection(step.ledger.list_disk_keys(step.after, host)):
+            require(not host.volume.opens(key.disk_key), "4: stolen disk key", f"{key.name} opens its volume")
+            yield "4: a stolen disk key opens nothing"

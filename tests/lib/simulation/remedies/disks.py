@@ -1,0 +1,39 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Remedies for LUKS volumes."""
+
+from __future__ import annotations
+
+import luks_images
+
+from simulation.player.runs import Run
+from simulation.remedies.registry import action
+from simulation.runner import Simulation
+from simulation.volumes import Volume
+
+
+def _find_volume(simulation: Simulation, remedy: dict) -> Volume:
+    volumes = {str(host.volume.path): host.volume for host in simulation.world.machines if host.volume}
+    return volumes.get(remedy["device"]) or simulation.world.find_host(remedy["host"]).volume
+
+
+@action
+def set_credential(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Put the owner's passphrase into the inventory."""
+    _find_volume(simulation, remedy).item["passphrase"] = luks_images.PASSPHRASE
+
+
+@action
+def attach_disk(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Plug the volume in."""
+    _find_volume(simulation, remedy).set_attached(True)
+
+
+@action
+def remove_slot(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Remove the named keyslot, unless an earlier remedy has."""
+    volume = _find_volume(simulation, remedy)
+    if volume.is_attached and int(remedy["slot"]) in luks_images.list_slots(volume.path):
+        luks_images.kill_slot(volume.path, remedy["slot"])
