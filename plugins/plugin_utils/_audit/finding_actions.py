@@ -57,7 +57,10 @@ PARTS = {
     kinds.HOST_NOT_AUDITED: (Part("Find out why the host was unreachable", "reach_host", {"host": "{host}"}),),
     kinds.ARCHIVE_INCOMPLETE: (Part("archive the key again while it exists", "run", _ARCHIVE),),
     kinds.KEY_FROZEN: (_REPLACE,),
-    kinds.KEY_LOST: (Part("Request its recovery before it is needed", "recover", _REQUEST),),
+    kinds.KEY_LOST: (
+        Part("Request its recovery before it is needed", "recover", _REQUEST),
+        Part("remove its item from keyops_keys", "remove_item", {"key": "{place}"}),
+    ),
     kinds.AGENTS_UNPROVEN: (Part("Have the agents run the playbook prove", "collect_replies"),),
     kinds.AGENT_UNAVAILABLE: (Part("replace the agent", "replace_agent", {"agent": "{place}"}),),
     kinds.KEY_BANNED: (Part("Run the playbook compromise with its key ID", "run", _COMPROMISE),),

@@ -84,6 +84,9 @@ def find_lost_keys(hosts: Sequence[ObservedHost], vault: ObservedVault, inventor
             detail = f"the key was archived{on_date} and is now missing from the host"
             command = build_request_command(inventory, host.name, [location])
             remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
+            assessed = vault.survey.keys.get(key_id)
+            if assessed and assessed.is_written_off:
+                remedy = "Its archive is written off. Unless a backup has the file, remove its item from keyops_keys."
             yield Finding(finding_kinds.KEY_LOST, host.name, location, key_id, detail, remedy=remedy)
 
 
