@@ -22,6 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 
 #: The member of a LUKS2 token that names the archived key.
 KEY_ID_MEMBER = "keyops-key-id"
+#: The PBKDF2 count of a disk key's slot. It is unusual, so that a slot is recognized even before it has its token.
+ITERATIONS = 1013
+#: The ``key_id`` of such a slot without a token.
+UNKNOWN_KEY = "of unknown ID"
 
 #: The header's JSON area (LUKS2 On-Disk Format Specification, section 3), after cryptsetup has validated it.
 Metadata = dict[str, Any]
@@ -132,12 +136,13 @@ def _list_slots(metadata: Metadata, descriptor: int) -> list[Slot]:
         if entry["type"] != "luks2":
             continue
         area = _read_uncached(descriptor, int(entry["area"]["offset"]), int(entry["area"]["size"]))
+        default_id = UNKNOWN_KEY if entry["kdf"].get("iterations") == ITERATIONS else ""
         slot = Slot(
             number=int(name),
             salt=entry["kdf"]["salt"],
             area=canonical.hash_bytes(area),
             is_usable=name in bound and entry.get("priority") != 0,
-            key_id=key_ids.get(name, ""),
+            key_id=key_ids.get(name, default_id),
         )
         slots.append(slot)
     return slots

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 #: A random key of 256 bits gains nothing from a slow KDF, and this one needs no memory in an initramfs.
-_KDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
+_KDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", str(headers.ITERATIONS))
 #: No token has this type. Without the option, a TPM or keyring token makes the test of any key succeed.
 _NO_TOKENS = ("--token-type", "keyops-none")
 _WRONG_KEY = 2

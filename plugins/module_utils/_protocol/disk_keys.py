@@ -60,7 +60,7 @@ class Slot(TypedDict):
     salt: str
     area: str  # the SHA-256 of the slot's encrypted key material
     is_usable: bool  # it belongs to the data, and is tried when a passphrase is typed
-    key_id: str  # of the disk key that a token names, or empty
+    key_id: str  # of the disk key that a token names, headers.UNKNOWN_KEY, or empty
 
 
 class Volume(TypedDict):

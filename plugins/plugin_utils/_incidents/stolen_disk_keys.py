@@ -133,9 +133,10 @@ def _evaluate_seen(
         outcome.steps.append(f"{offer(text, 'set_credential', host=key.host, device=key.device)}, and run this again.")
         return
 
+    marks = {key.key_id} if key.note else {key.key_id, headers.UNKNOWN_KEY}
     for volume in volumes:
         for slot in volume["slots"]:
-            if slot["key_id"] == key.key_id:
+            if slot["key_id"] in marks:
                 outcome.others.append(f"{key.name}: it may open keyslot {slot['number']}, which is not as recorded")
                 outcome.steps.append(_explain_removal(key, volume["device"], slot["number"]))
                 return

@@ -300,10 +300,11 @@ def test_a_replacement_survives_a_fault_at_every_point(server, kind):
         assert luks_images.opens(server.image, PASSPHRASE)
         assert luks_images.opens(server.image, server.read_key())
 
-        server.succeed("rotate")
+        outcome = server.succeed("rotate")
         assert not luks_images.opens(server.image, old_key)
         assert not list((server.host.disk / "state/disks").iterdir())
         for slot in set(luks_images.list_slots(server.image)) - {0, server.note.slot}:
+            assert f"luksKillSlot {server.image} {slot}" in outcome.screen
             luks_images.kill_slot(server.image, slot)
         if not fault.has_struck:
             break
