@@ -16,6 +16,7 @@ from unittest import mock
 import luks_images
 import pytest
 from luks_images import FAST, PASSPHRASE, cryptsetup
+from simulation import history
 from simulation.faults import Fault
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -309,3 +310,21 @@ def test_a_replacement_survives_a_fault_at_every_point(server, kind):
         if not fault.has_struck:
             break
     assert number > 5
+
+
+@pytest.mark.needs("cryptsetup-bin")
+def test_the_remedies_protect_a_spoiled_volume_and_its_clone():
+    commands = history.parse("""
+        fleet
+        add_volume host=host1 preview=yes
+        add_volume host=host2 clone_of=host1
+        withhold_passphrase host=host1
+        spoil_keyslot host=host1 slot=1 how=damaged
+        audit
+        replug_volume host=host1
+        repair
+    """)
+    result = history.replay(commands)
+    assert result.promise is None, result.detail
+    assert not result.omissions
+    assert result.counts["remedy: set_credential"] and result.counts["remedy: attach_disk"]
