@@ -53,9 +53,12 @@ _value:
   elements: str
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 
 _SHOWN = 10
 _DISK_ACTIONS = {
@@ -265,7 +268,13 @@ def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 def _read_recover(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
     """Yield a run summary entry for each key that the host has recovered, and one for each recovery that failed."""
     for recovery in variables.get("__keyops_recoveries_by_owner") or [variables.get("__keyops_recovery", {})]:
-        yield from _read_result({"recovery": recovery}, "recovery", "recovered")
+        outcomes = list(_read_result({"recovery": recovery}, "recovery", "recovered"))
+        counts = Counter(outcome.row.get("key") for outcome in outcomes)
+        for outcome in outcomes:
+            row = outcome.row
+            if row.get("key") and counts[row["key"]] > 1:  # several identities of one age file
+                row = {**row, "key": age_locations.locate(row["key"], row["key_id"])}
+            yield replace(outcome, row=row)
 
 
 def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:

@@ -51,6 +51,8 @@ class IdentityFile:
     def list_warnings(self) -> list[str]:
         """Return warnings about unsupported lines, and about what this collection reads although age does not."""
         warnings = [f"{text}; it is kept, and is NOT archived" for text in self.describe_unsupported()]
+        if any(line.problem == age.COMMENTED_OUT for line in self.lines):
+            warnings.append(f"{self.path}: an archived identity counts as lost while it is commented out; remove the #")
         if self.file and self.file.content.startswith(codecs.BOM_UTF8):
             warnings.append(f"{self.path}: age refuses its byte order mark; save the file without one")
         for line in self.lines:
@@ -94,9 +96,9 @@ def read(key: str) -> IdentityFile:
             if file and re.search(pem_causes.WIREGUARD_KEY, file.content):
                 raise KeyUnreadable(f"{path}: {offer(pem_causes.WIREGUARD_CAUSE, 'correct')}")
             remedy = offer("Correct it, or move it to another file", "correct")
-            raise KeyUnreadable(
-                f"{path}: line {line.number} is {line.problem}. {remedy}. A PEM key takes no format: age"
-            )
+            if line.text.startswith(b"-----"):
+                remedy += ". A PEM key takes no format: age"
+            raise KeyUnreadable(f"{path}: line {line.number} is {line.problem}. {remedy}")
         if line.key:
             keys[age_locations.locate(path, line.key.facts.key_id)] = line.key
     return IdentityFile(path, file, lines, keys)

@@ -48,6 +48,14 @@ def list_recipients(
     return recipients
 
 
+def find_recipient(revisions: Iterable[Record]) -> str | None:
+    """Return the recipient of a key that was archived as an age identity."""
+    for record in revisions:
+        if age_locations.is_identity(record.place):
+            return age.encode_recipient(record.public_key)
+    return None
+
+
 def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
     """Return ``age`` if a key is to be recovered as an identity. A successor waits in a PEM file."""
     key = item["key"]

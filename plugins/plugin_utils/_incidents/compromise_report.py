@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -71,6 +72,19 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
             f"key {key_id[:16]} of {record.key_owner} ({record.host}:{record.place}): the thief can decrypt all data "
             f"that was ever encrypted to it, backups included. Encrypt that data again. {recoverability}."
         )
+
+
+def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str]:
+    """Return what the operator must do for each stolen age identity, since no revocation reaches its senders."""
+    steps = []
+    for key_id in sorted(survey.keys.keys() & key_ids):
+        recipient = age_identities.find_recipient(survey.keys[key_id].key.revisions)
+        if recipient:
+            steps.append(
+                f"Wherever data is encrypted to {recipient}, use the recipient that provision shows instead. For sops "
+                "files, recover the old identity, run sops updatekeys and sops rotate, and change the secrets in them."
+            )
+    return steps
 
 
 def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], is_declared: bool) -> list[str]:

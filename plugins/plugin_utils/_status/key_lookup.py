@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
@@ -83,7 +84,7 @@ def _get_archive_time(assessed: Recoverability) -> str:
 
 
 def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> set[str]:
-    """Return the owners, hosts, volumes and e-mail addresses by which an archived key can be found."""
+    """Return the owners, hosts, volumes, age recipient and e-mail addresses by which an archived key can be found."""
     names = set()
     for revision in key.revisions:
         for name in (revision.key_owner, revision.host, key.new_host):
@@ -91,6 +92,8 @@ def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> 
                 names.add(name)
     if key.disk_record:
         names.update((key.disk_record.place, locations.read_uuid(key.disk_record.place)))
+    if recipient := age_identities.find_recipient(key.revisions):
+        names.add(recipient)
     for certificate in certificates:
         names.update(certificate["email"])
     return names

@@ -475,7 +475,9 @@ def _write_report(
         ("Not checked", list(compromise_report.list_unchecked(searches))),
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
-    return _finish_report(task, sections, remaining_steps)
+    # No run can verify these steps, so they do not fail it.
+    steps_for_senders = compromise_report.list_steps_for_senders(survey, key_ids)
+    return _finish_report(task, sections, remaining_steps + steps_for_senders)
 
 
 def _finish_report(

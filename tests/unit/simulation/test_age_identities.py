@@ -23,6 +23,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
+from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 
@@ -261,7 +262,10 @@ def test_one_identity_is_removed_unless_it_is_in_use(fleet):
 @pytest.mark.parametrize("index", [0, 1])
 def test_a_stolen_identity_is_removed(fleet, index):
     secrets = fleet.adopt(2)
-    fleet.run("compromise", keyops_compromised_keys=[fleet.key_ids[index]], keyops_reason="stolen")
+    recipient = fleet.recipients[index]
+    assert fleet.key_ids[index][:16] in fleet.run("status", keyops_find=recipient).screen
+    report = fleet.run("compromise", keyops_compromised_keys=[fleet.key_ids[index]], keyops_reason="stolen").screen
+    assert f"is encrypted to {recipient}" in report and "Nothing." not in report
     assert set(secrets) - set(list_secrets(fleet.path)) == {secrets[index]}
     assert len(fleet.recipients) == 2 - index
     assert not fleet.run("provision").changed
@@ -395,3 +399,14 @@ def test_keys_that_authenticate_are_refused(fleet):
 
     fleet.lose(age.encode_identity(converted))
     fleet.run("provision")
+
+
+def test_the_summary_names_each_identity_that_is_recovered_into_one_file():
+    rows = [{"key": "/keys.txt", "key_id": digit * 64, "changed": True} for digit in "12"]
+    assert len(run_summary(["a"], {"a": {"__keyops_recovery": {"results": rows}}}, ["recover"])) == 2
+
+
+def test_an_extended_profile_allows_identities(fleet):
+    fleet.fail("provision", "extend the policy with x25519", keyops_policy="nist-sp800-57")
+    rules = {"key_agreement": {"algorithms": ["x25519"]}}
+    fleet.run("provision", keyops_policy={"extends": "nist-sp800-57", "usages": rules})
