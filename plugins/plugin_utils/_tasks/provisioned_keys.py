@@ -31,7 +31,6 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyLost,
     OptionError,
     PolicyRefused,
     VaultForbidden,
@@ -71,6 +70,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     due_warnings,
     first_certificates,
     isolation,
+    pass_results,
     split_addresses,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass, KeysHeld
@@ -92,8 +92,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
 )
 
 _Task = ControllerTask[Options]
-#: The steps that have a return value.
-_REPORTED_STEPS = ("generated", "archived", "requested", "certified")
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
@@ -133,7 +131,7 @@ def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
         task = replace(task, expected=expected)
 
     host, outcome, unfinished = _provision(task)
-    result = _combine_results(outcome)
+    result = pass_results.combine(outcome)
     for path, recipients in result.get("archived", {}).get("recipients", {}).items():
         task.show(escape_controls(f"{task.host}: the recipient of {path} is {recipients[0]}"))
     if unfinished:
@@ -337,7 +335,7 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     marked_ids = _find_marked_for_destruction(task, archived.result, newly_certified) if task.check_mode else ()
     if marked_ids or not task.check_mode:
         again = _run_archive(task, host, new_keys, absent, marked_ids)  # 5
-        outcome.add("archived", replace(again, result=_merge_archive_results(archived.result, again.result)))
+        outcome.add("archived", replace(again, result=pass_results.merge_archives(archived.result, again.result)))
 
 
 def _find_marked_for_destruction(
@@ -509,58 +507,3 @@ def _update_expected(task: _Task, result: TaskResult) -> _Task:
     from_receipts = {location_notes.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
     from_vault = lost_keys.find_expected_keys(task.vault, task.host, [], expected).on_host
     return replace(task, expected={**from_receipts, **from_vault})
-
-
-def _merge_archive_results(first: TaskResult, second: TaskResult) -> TaskResult:
-    """Combine two results of the module key_archive into one that names each key's latest archive record."""
-    first_rows: list[archive_protocol.Row] = first.get("results", [])
-    second_rows: list[archive_protocol.Row] = second.get("results", [])
-    updated_rows = {row["key"]: row for row in second_rows if row["changed"] or row["refusal"]}
-    warnings = [*first.get("warnings", ()), *second.get("warnings", ())]
-
-    merged = dict(first)
-    for name in ("failed", "msg", "error_class"):
-        if name in second:
-            merged[name] = second[name]
-    merged["changed"] = first["changed"] or second["changed"]
-    merged["results"] = [updated_rows.get(row["key"], row) for row in first_rows]
-    merged["diff"] = [*first.get("diff", ()), *second.get("diff", ())]
-    merged["warnings"] = list(dict.fromkeys(warnings))
-    return merged
-
-
-def _combine_results(outcome: PassResult) -> TaskResult:
-    """Return the task's result: each step's result under its name, with all diffs, warnings and failures."""
-    result: TaskResult = {"changed": any(step.get("changed") for step in outcome.steps.values())}
-    for name, step in outcome.steps.items():
-        if name in _REPORTED_STEPS:
-            result[name] = dict(step)
-            result[name].pop("diff", None)
-        for member in ("diff", "warnings"):
-            if step.get(member):
-                result.setdefault(member, []).extend(step[member])
-    if "certified" in result:
-        result["certified"].pop("msg", None)  # the task's own message repeats it
-
-    failures = _select_failures(outcome.steps.values())
-    if failures:
-        result["failed"] = True
-        result["failed_keys"] = sorted(outcome.errors)
-        result["msg"] = ". ".join(str(failure.get("msg")) for failure in failures)
-        if "error_class" in failures[0]:
-            result["error_class"] = failures[0]["error_class"]
-    return result
-
-
-def _select_failures(step_results: Iterable[TaskResult]) -> list[TaskResult]:
-    """Return the failed results to report. Two steps report the same lost keys, which are named once, at the end."""
-    failures = []
-    lost_key_reports = []
-    for step in step_results:
-        if step.get("error_class") == KeyLost.__name__:
-            lost_key_reports.append(step)
-        elif step.get("failed"):
-            failures.append(step)
-    if len(lost_key_reports) == 2 and lost_key_reports[0]["lost_keys"] == lost_key_reports[1]["lost_keys"]:
-        lost_key_reports.pop()
-    return failures + lost_key_reports
