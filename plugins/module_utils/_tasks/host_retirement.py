@@ -18,6 +18,7 @@ _DIRECTORIES = (
     "certificate_requests",
     "certificates",
     "data",
+    "disks",
     "exports",
     "locks",
     "probes",
@@ -27,6 +28,7 @@ _DIRECTORIES = (
     "requests",
     "rotations",
     "served",
+    "uninstalled",
 )
 _STATE_FILE_NAME = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
 _REQUESTER_FILES = ("requester.key", "requester.pem")

@@ -34,11 +34,13 @@ class Rotation:
     Attributes:
         before: Keys that were enrolled before this time.
         compromised: The stolen keys of an incident. If there are any, other disks are left alone.
+        is_partial: Whether the operator has limited the run to some keys or disks.
     """
 
     key_ids: Collection[str] = ()
     before: datetime.datetime | None = None
     compromised: Collection[str] = ()
+    is_partial: bool = False
 
 
 @dataclass(frozen=True)

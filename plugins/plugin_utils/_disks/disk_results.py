@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row, Slot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
@@ -115,9 +115,16 @@ def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
     if disk.volume["needs_repair"]:
         yield f"the first copy of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
     for slot in state.list_unrecorded_slots(disk):
-        remedy = offer("remove the keyslot", "remove_slot", device=device, slot=str(slot["number"]))
-        yield (
-            f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
-            "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted "
-            f"run. If you do not need it, {remedy}: cryptsetup luksKillSlot {headers.quote(device)} {slot['number']}"
-        )
+        yield _explain_unrecorded(device, slot, slot["key_id"] in state.exposed_ids)
+
+
+def _explain_unrecorded(device: str, slot: Slot, is_exposed: bool) -> str:
+    text = (
+        f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
+        "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted run."
+    )
+    if is_exposed:
+        text += " That key was RELEASED OR COMPROMISED, and may still open this volume."
+    remedy = offer("remove the keyslot", "remove_slot", device=device, slot=str(slot["number"]))
+    command = f"cryptsetup luksKillSlot {headers.quote(device)} {slot['number']}"
+    return f"{text} Unless you have put your own passphrase into it, {remedy}: {command}"

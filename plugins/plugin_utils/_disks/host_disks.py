@@ -63,6 +63,7 @@ class HostDisks:
     Attributes:
         disks: Those that are not retired.
         retired: For each retired device, whether this task has retired it.
+        exposed_ids: The released or compromised keys of other volumes that have a slot on one of these.
     """
 
     def __init__(self, items: Sequence[DiskItem], volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> None:
@@ -71,6 +72,7 @@ class HostDisks:
         self.disks = [Disk(item, volume) for item, volume in zip(active, volumes)]
         self._stored = list(notes)
         self.notes = slot_checks.check(notes, volumes)
+        self.exposed_ids: set[str] = set()
         self.retired = {}
         for item in items:
             if item["retired"]:
@@ -106,6 +108,11 @@ class HostDisks:
         """Return the slots that a token marks as a disk key's, but that no note of this volume describes."""
         recorded = [slot_checks.find_slot(note, disk.volume) for note in self.notes]
         return [slot for slot in disk.volume["slots"] if slot["key_id"] and slot not in recorded]
+
+    def list_undeclared_notes(self) -> list[SlotNote]:
+        """Return the notes of the devices that the task does not list."""
+        declared = {disk.item["device"] for disk in self.disks}
+        return [note for note in self.notes if note.device not in declared]
 
     def add_note(self, disk: Disk, key_id: str, sealed_key: str) -> None:
         """Note the slot in which the host has just tested an archived key."""

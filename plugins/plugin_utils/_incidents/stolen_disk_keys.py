@@ -96,7 +96,7 @@ def describe_exposure(survey: Survey, key_id: str) -> str:
     [key] = _list_stolen(survey, [key_id])
     text = (
         "with the disk or a copy of its header, the thief has the volume key, which a new disk key does not revoke. "
-        f"Only re-encryption does (cryptsetup reencrypt {headers.quote(key.device)}; see "
+        f"Only re-encryption does (cryptsetup reencrypt --key-slot YOURS {headers.quote(key.device)}; see "
         "docs/reference/compromise.md). Earlier images and snapshots stay exposed."
     )
     clones = set()

@@ -17,6 +17,7 @@ another. provisioned_keys and rotated_keys run this file too.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -37,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     slot_changes,
     slot_checks,
     slot_notes,
+    undeclared_disks,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
@@ -70,6 +72,10 @@ def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -
     present = [disk for disk in disks if disk.volume["state"] == "luks2" and not disk.error]
     warnings += _enrol(task, state, [disk for disk in present if disk.reason])
     _remove_old_slots(task, state, present)
+    if not (rotation and rotation.is_partial):
+        state.exposed_ids = _find_exposed(task, state, rotation)
+        notes = state.list_undeclared_notes()
+        warnings += undeclared_disks.check(task.call, task.vault, task.host, notes, task.check_mode)
 
     result = disk_results.build(task.host, state, disks, warnings)
     if result.get("failed"):
@@ -125,6 +131,20 @@ def _read_key_facts(task: _Task, disks: Sequence[Disk], rotation: Rotation | Non
         released = [key_id for key_id, release in releases.items() if not release.is_open]
     archives = dict(zip(key_ids, prediction["results"]))
     return KeyFacts(archives, banned, released), list(prediction["warnings"])
+
+
+def _find_exposed(task: _Task, state: HostDisks, rotation: Rotation | None) -> set[str]:
+    """Return the keys of unrecorded slots that are compromised or, for rotate, released."""
+    marks: set[str] = set()
+    for disk in state.disks:
+        marks.update(slot["key_id"] for slot in state.list_unrecorded_slots(disk))
+    key_ids = [mark for mark in marks if re.fullmatch("[0-9a-f]{64}", mark)]
+    if not key_ids:
+        return set()
+    exposed = set(bans.find(task.vault, key_ids))
+    if rotation:
+        exposed.update(released_disk_keys.find_released(task.vault, key_ids))
+    return exposed
 
 
 def _archive(task: _Task, rows: Sequence[FactsRow], on_refusal: str = "fail") -> TaskResult:

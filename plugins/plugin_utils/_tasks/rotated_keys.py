@@ -39,7 +39,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
+    declared_disks,
+    slot_notes,
+    undeclared_disks,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
@@ -145,7 +149,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers, shared_call: Share
 
     _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state)))
     rotation_results.request_tasks(state)
-    if _select_disks(task) and state.progress.disks is None:
+    if state.progress.disks is None:
         result = isolation.capture_failure(lambda: _rotate_disks(task, state, shared_call.volumes))  # 7
         _record_disks(state, result)
 
@@ -157,12 +161,25 @@ def _select_disks(task: _Task) -> list[DiskItem]:
 
 def _rotate_disks(task: _Task, state: RotationState, volumes: object) -> TaskResult:
     """Run disk_keys with the run's criteria. ``volumes`` is the host's report on the disks, if there is one."""
+    criteria = state.criteria
+    is_partial = bool(task.params["only"] or criteria.compromised)
+    task = replace(task, send=partial(task.send, keys=[], exports=[], previous=None))
+    if not _select_disks(task):
+        return {"changed": False, "warnings": [] if is_partial else _check_undeclared_disks(task)}
+
     settings = state.items.archive_settings
     params: Any = {**task.params, **settings, "disks": _select_disks(task)}
-    send = partial(task.send, keys=[], exports=[], previous=None, recovery_groups=settings["recovery_groups"])
+    send = partial(task.send, recovery_groups=settings["recovery_groups"])
     disk_task: ControllerTask[Any] = replace(task, params=params, send=send)
-    criteria = state.criteria
-    return disk_keys.run(disk_task, volumes, Rotation(criteria.key_ids, criteria.before, criteria.compromised))
+    rotation = Rotation(criteria.key_ids, criteria.before, criteria.compromised, is_partial)
+    return disk_keys.run(disk_task, volumes, rotation)
+
+
+def _check_undeclared_disks(task: _Task) -> list[str]:
+    if task.vault is None:
+        return []
+    notes = slot_notes.read(task.vault, [task.host])[task.host]
+    return undeclared_disks.check(task.call, task.vault, task.host, notes, task.check_mode)
 
 
 def _record_disks(state: RotationState, result: TaskResult) -> None:

@@ -10,6 +10,7 @@ argument_specs:
       - On a host with tokens, it also installs C(keyops_token_packages) (SoftHSM2 by default), and creates a virtual environment
         with python-pkcs11, which Debian does not package. Set C(ansible_python_interpreter) of these hosts to the Python of that
         environment.
+      - On a host with C(keyops_disks), it also installs cryptsetup.
       - The only facts that it gathers are the package manager and Python.
     options:
       keyops_packages:

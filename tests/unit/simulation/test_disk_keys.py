@@ -206,6 +206,17 @@ def test_a_clone_gets_its_own_key_and_keeps_the_inherited_slot(server):
     assert luks_images.list_slots(clone.image) == [0, 1, 3]
     assert luks_images.list_slots(server.image) == [0, 1]
 
+    server.release()
+    assert "RELEASED OR COMPROMISED" in clone.succeed("rotate").screen
+
+
+@pytest.mark.parametrize(("playbook", "others"), [("rotate", []), ("provision", [{"device": "/old", "retired": True}])])
+def test_a_volume_without_an_item_is_still_checked(server, playbook, others):
+    server.host.variables["keyops_disks"] = others
+    luks_images.kill_slot(server.image, 1)
+    assert "STALE" in server.succeed(playbook).screen
+    assert server.note.state == "stale"
+
 
 def test_a_clone_on_the_same_host_needs_its_own_uuid(server):
     copy = shutil.copy(server.image, server.world.directory / "copy.img")
