@@ -16,6 +16,8 @@ description:
     signed there, such as handovers, approvals and proofs, to the vault. The vault can remain in use in the meantime.
   - The copy may also be a deposit from which an escrow agency has released keys.
   - After a restore from backup, merging a newer copy restores holds and destruction marks.
+  - A handover or takeover is skipped with a warning if it names a revision of a record that the vault lacks, or that
+    differs there. The agents then repeat their steps.
   - Events that exist only in the copy are stored unchanged, separately from the vault's own log. One new event records
     the merge.
   - A statement is accepted only if it is signed by an agent who is named in an archive record or in O(recovery_groups),

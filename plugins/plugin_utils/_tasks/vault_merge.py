@@ -6,7 +6,8 @@
 
 A statement is merged if its path ends with an agent's ID and a number, and that agent has signed it. If the vault has
 a different statement under that number, it gets the next free number. A statement that a decision has since destroyed
-is not restored. Readers verify the content of statements, as always.
+is not restored, and one for revisions that the vault lacks is skipped (see diverged_handovers.py). Readers verify the
+content of statements, as always.
 
 The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py), and
 so are its notes about requests for disk keys.
@@ -30,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import merged_history
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import diverged_handovers, merged_history
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -76,11 +77,13 @@ class _MissingStatements:
     Attributes:
         new: The paths of the statements to merge, ordered by series and number.
         unsigned: The paths of the statements that no known agent has signed.
+        diverged: The paths of the handovers and takeovers that depend on revisions that the vault lacks.
         destroyed: The number of statements whose paths were destroyed in the vault.
     """
 
     new: list[str] = field(default_factory=list)
     unsigned: list[str] = field(default_factory=list)
+    diverged: set[str] = field(default_factory=set)
     destroyed: int = 0
 
 
@@ -267,6 +270,13 @@ def _list_warnings(
     if unsigned:
         text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
         yield f"{text}. A successor must be listed in recovery_groups"
+    if statements.diverged:
+        remedy = offer("Run the playbook agents to repeat the change", "run", playbook="agents")
+        yield (
+            f"{len(statements.diverged)} statement(s) of a change of agents were not merged, such as "
+            f"{min(statements.diverged)}: they depend on revisions that the vault lacks. {remedy}, and keep the copy "
+            "until it is complete"
+        )
     if statements.destroyed:
         yield f"{statements.destroyed} statements were skipped: a decision has destroyed them in the vault"
     for decision_id in sorted(set(retention.marked.values())):
@@ -353,7 +363,8 @@ def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Ag
             else:
                 missing.unsigned.append(path)
 
-    missing.new.sort(key=_split_series_and_number)
+    missing.diverged = diverged_handovers.find(copy, vault, missing.new)
+    missing.new = sorted(set(missing.new) - missing.diverged, key=_split_series_and_number)
     return missing
 
 
