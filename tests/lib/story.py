@@ -65,7 +65,7 @@ def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResu
 @functools.cache
 def _is_guarded(module: str) -> bool:
     """Return whether a module's action plugin checks that the vault is the one in which the host archived its keys."""
-    return "vault_guard = VaultGuard" in (_COLLECTION / f"plugins/action/{module}.py").read_text()
+    return "vault_guard = " in (_COLLECTION / f"plugins/action/{module}.py").read_text()
 
 
 def run_flow(module: str, **options: object) -> FlowResult:
