@@ -82,7 +82,7 @@ def store(vault: Vault, before: _NotesByHost, after: _NotesByHost, check_mode: b
 def _check_host(notes: Sequence[SlotNote], report: VolumeReport) -> list[SlotNote]:
     """Check the declared volumes as provision does, and then those that have only left ``keyops_disks``."""
     headers = report.list_declared_headers()
-    checked = HostDisks(report.declared, headers, notes).notes
+    checked = HostDisks(report.declared, list(report.headers.values()), notes).notes
     declared_devices = {header["device"] for header in headers}
     names: set[str] = set()
     for note in checked:

@@ -51,8 +51,8 @@ def _is_path(text: str) -> bool:
 
 
 def list_to_inspect(items: Sequence[DiskItem]) -> list[DiskItem]:
-    """Return the items that are not retired, without their credentials."""
-    return [{**item, "passphrase": None, "key_file": None} for item in items if not item["retired"]]
+    """Return the items without their credentials."""
+    return [{**item, "passphrase": None, "key_file": None} for item in items]
 
 
 class SharedCall:

@@ -64,7 +64,10 @@ def plan(disks: Sequence[Disk], facts: KeyFacts, rotation: Rotation) -> None:
         note = disk.previous
         disk.reason = _find_reason(note, facts, rotation)
         volume = disk.volume
-        if volume["state"] == "absent":
+        if disk.item["retired"]:
+            remedy = offer("Detach or erase the volume first, or remove retired from its item", "correct")
+            disk.fail(f"it is not retired, because it is attached and has its disk key's slot. {remedy}")
+        elif volume["state"] == "absent":
             _evaluate_absent(disk, {*facts.banned, *rotation.key_ids})
         elif volume["state"] != "luks2" or volume["problem"]:
             disk.fail(volume["problem"])

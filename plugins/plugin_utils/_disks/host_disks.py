@@ -61,21 +61,22 @@ class HostDisks:
     """The declared disks of one host, and all its notes.
 
     Attributes:
-        disks: Those that are not retired.
+        disks: Those that are not retired, or cannot be yet.
         retired: For each retired device, whether this task has retired it.
         exposed_ids: The released or compromised keys of other volumes that have a slot on one of these.
     """
 
     def __init__(self, items: Sequence[DiskItem], volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> None:
-        """Compare the notes with ``volumes``, which has the header of each item that is not retired."""
-        active = [item for item in items if not item["retired"]]
-        self.disks = [Disk(item, volume) for item, volume in zip(active, volumes)]
+        """Compare the notes with ``volumes``, which has the header of each item."""
+        by_device = {volume["device"]: volume for volume in volumes}
+        active = [item for item in items if not item["retired"] or _is_still_here(by_device[item["device"]], notes)]
+        self.disks = [Disk(item, by_device[item["device"]]) for item in active]
         self._stored = list(notes)
-        self.notes = slot_checks.check(notes, volumes)
+        self.notes = slot_checks.check(notes, [disk.volume for disk in self.disks])
         self.exposed_ids: set[str] = set()
         self.retired = {}
         for item in items:
-            if item["retired"]:
+            if item not in active:
                 self.retired[item["device"]] = self._retire(item["device"])
         for disk in self.disks:
             disk.previous = self.find_note(disk)
@@ -151,3 +152,8 @@ class HostDisks:
                 self.notes[index] = replace(note, state=FORMER, problem="")
                 changed = True
         return changed
+
+
+def _is_still_here(volume: Volume, notes: Sequence[SlotNote]) -> bool:
+    """Return whether a device has the slot of a key in use. Retiring it would hide that the key opens the volume."""
+    return any(note.state != FORMER and slot_checks.find_slot(note, volume) for note in notes)

@@ -26,7 +26,7 @@ class VolumeReport:
     """The headers that one host has reported.
 
     Attributes:
-        headers: By device. Each declared device that is not retired has one, and so has each in ``crypttab``.
+        headers: By device. Each declared device has one, and so has each in ``crypttab``.
         declared: The items of ``keyops_disks``, without credentials.
         notes_digest: Identifies the host's notes as they were before the headers were read.
     """
@@ -42,8 +42,8 @@ class VolumeReport:
 
 
 def list_devices(declared: Sequence[DiskItem], notes: Sequence[SlotNote]) -> list[str]:
-    """Return the devices that have a disk key, or should have one."""
-    devices = [item["device"] for item in declared if not item["retired"]]
+    """Return the devices that are declared or have a disk key."""
+    devices = [item["device"] for item in declared]
     return devices + [note.device for note in notes if note.state != FORMER]
 
 

@@ -41,6 +41,9 @@ def test_a_stolen_key_is_reported_as_replaced_only_once_its_slot_is_gone(disk_si
     assert disk_site.read_states() == ["banned", "protected"]
     assert disk_site.audit(succeeds=False) == [("KL043", "data.img")]
     disk_site.item["retired"] = True
+    assert "is not retired" in disk_site.run("provision", succeeds=False).message
+    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")]
+    assert disk_site.read_states() == ["banned", "protected"]
     assert "NOT replaced:" in report_theft(disk_site, succeeds=False)
 
     disk_site.item.update(passphrase=passphrase, retired=False)
