@@ -26,6 +26,10 @@ _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
     "with -e keyops_request_key_ids={}"
 )
+_OUTSIDE_LIVE_FILE = (
+    ", and keep it out of the identity file by running recover with "
+    """-e '{"keyops_recover_into": {"folder": "/run/old-identity"}}'"""
+)
 
 
 def check_destination(path: str) -> None:
@@ -68,6 +72,8 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
             yield f"disk key {key_id[:16]} ({record.host}:{record.place}): {exposure}"
             continue
         recoverability = _RECOVERABLE.format(key_id) if assessed.is_recoverable else "Today's agents CANNOT recover it"
+        if assessed.is_recoverable and age_identities.find_recipient(assessed.key.revisions):
+            recoverability += _OUTSIDE_LIVE_FILE
         yield (
             f"key {key_id[:16]} of {record.key_owner} ({record.host}:{record.place}): the thief can decrypt all data "
             f"that was ever encrypted to it, backups included. Encrypt that data again. {recoverability}."

@@ -97,7 +97,8 @@ def describe_exposure(survey: Survey, key_id: str) -> str:
     text = (
         "with the disk or a copy of its header, the thief has the volume key, which a new disk key does not revoke. "
         f"Only re-encryption does (cryptsetup reencrypt --key-slot YOURS {headers.quote(key.device)}; see "
-        "docs/reference/compromise.md). Earlier images and snapshots stay exposed."
+        "docs/reference/compromise.md). Earlier images and snapshots stay exposed. If the host was compromised, "
+        "first change the volume's passphrases and key files (cryptsetup luksChangeKey)."
     )
     clones = set()
     for host, notes in survey.slot_notes.items():

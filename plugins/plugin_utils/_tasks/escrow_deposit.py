@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     signing_register,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
@@ -195,6 +196,7 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     """
     keys = []
     other_keys = []
+    unused_count = 0
     for assessed in survey.keys.values():
         key = assessed.key
         if not key.revisions or assessed.obstacle in (DESTROYED, APPROVED_FOR_DESTRUCTION):
@@ -203,21 +205,36 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
             continue
         if _list_group_revisions(key, group):
             keys.append(key)
+        elif _is_unused_disk_key(survey, key):
+            unused_count += 1
         else:
             other_keys.append(key)
 
     if not keys:
         names = _collect_group_names(other_keys)
         raise OptionError(f"group: no record in this vault names a recovery group {group!r}{suggest(group, names)}")
+    warnings = []
+    if unused_count:
+        warnings.append(
+            f"{unused_count} replaced, retired or untested disk key(s) are not in the deposit. They were not archived "
+            f"to the group {group!r}, and no host has them to archive again"
+        )
     if not other_keys:
-        return keys, []
+        return keys, warnings
 
     examples = ", ".join(format_key_name(key) for key in other_keys[:20])
     warning = (
         f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: "
         f"{examples}. Run archive on their hosts with this group in keyops_recovery_groups"
     )
-    return keys, [warning]
+    return keys, [warning, *warnings]
+
+
+def _is_unused_disk_key(survey: Survey, key: ArchivedKey) -> bool:
+    if key.disk_record is None:
+        return False
+    note = survey.find_slot_note(key.disk_record)
+    return note is None or note.state == slot_notes.FORMER
 
 
 def _collect_group_names(keys: Sequence[ArchivedKey]) -> set[str]:

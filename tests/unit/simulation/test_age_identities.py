@@ -410,3 +410,17 @@ def test_an_extended_profile_allows_identities(fleet):
     fleet.fail("provision", "extend the policy with x25519", keyops_policy="nist-sp800-57")
     rules = {"key_agreement": {"algorithms": ["x25519"]}}
     fleet.run("provision", keyops_policy={"extends": "nist-sp800-57", "usages": rules})
+
+
+def test_a_stolen_identity_is_recovered_outside_its_file(fleet):
+    [secret] = fleet.adopt(1)
+    key_ids = fleet.key_ids
+    report = fleet.run("compromise", keyops_compromised_keys=key_ids, keyops_reason="stolen").screen
+    assert "keyops_recover_into" in report
+    fleet.run("request", keyops_request_key_ids=key_ids, **HOST)
+    request_id = fleet.simulation.read_last_id("request_id")
+    agents.exchange_letters(fleet.simulation, rounds=1)
+    directory = fleet.host.directory / "old-identity"
+    fleet.run("recover", keyops_request_id=request_id, keyops_recover_into={"folder": str(directory)}, **HOST)
+    assert list_secrets(directory / f"{key_ids[0]}.key") == [secret]
+    assert secret not in list_secrets(fleet.path)

@@ -4,6 +4,7 @@
 
 """Disk keys in compromises, retirements, destruction, changes of agents and copies of the vault."""
 
+import contextlib
 import shutil
 
 import luks_images
@@ -14,6 +15,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 
@@ -79,6 +83,7 @@ def test_a_compromised_host_keeps_its_slots_until_it_is_rebuilt(disk_site):
     header = disk_site.image.read_bytes()
     report = report_theft(disk_site, succeeds=False, compromised_host="host1")
     assert "left alone" in report and "Only re-encryption" in report and "Replaced:" not in report
+    assert "luksChangeKey" in report
     assert disk_site.image.read_bytes() == header
     assert disk_site.read_states() == ["withdrawn"]
 
@@ -195,3 +200,13 @@ def test_a_scheduled_job_counts_and_names_disks(disk_site, monkeypatch):
         disk_site.run(playbook, succeeds=False)
         assert statistics.failed_keys.pop("host1") == [str(disk_site.image)]
     assert statistics.keys == {"archived": 0, "present": 1, "refused": 0, "pending": 2}
+
+
+def test_a_deposit_does_not_ask_to_archive_a_replaced_key(disk_site):
+    [group] = disk_site.world.office.build_groups()
+    disk_site.run("archive", recovery_groups=[{**group, "name": "notary"}])
+    options = {"backend": "sqlite", "path": str(disk_site.world.vault_path)}
+    with contextlib.closing(open_vault(options, True, False)) as vault:
+        keys, [warning] = escrow_deposit._choose_keys(read_survey(vault, []), "notary")
+    assert len(keys) == 1
+    assert warning.startswith("1 replaced") and "Run archive" not in warning
