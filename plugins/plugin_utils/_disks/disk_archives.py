@@ -52,19 +52,10 @@ def build_report(rows: Sequence[FactsRow]) -> HostReply[FactsReply, FactsRow]:
 
 def build_item(row: FactsRow) -> KeyItem:
     """Return the item of key_archive's option ``keys`` for a disk key."""
-    return KeyItem(
-        key=row["key"],
-        passphrase=None,
-        pin=None,
-        format=None,
-        usage=_USAGE,
-        certificates=[],
-        certificate=None,
-        accept_declared_usage=False,
-        place=None,
-        rotation_dir=None,
-        key_owner=None,
-    )
+    # Imported here, so that a host without disks loads no readers of key files on the controller.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
+
+    return {**keys_to_archive.build_default_item(row["key"]), "usage": _USAGE}
 
 
 class SealingCalls:

@@ -49,11 +49,6 @@ class Line:
     problem: str = ""
 
 
-def is_identity_file(data: bytes) -> bool:
-    """Return whether a line begins like an identity of any kind."""
-    return any(line.lstrip().startswith(_MARKERS) for line in _split_lines(data))
-
-
 def is_encrypted(data: bytes) -> bool:
     """Return whether the data was encrypted by age, as an identity file with a passphrase is."""
     return data.lstrip().startswith((b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE-----"))

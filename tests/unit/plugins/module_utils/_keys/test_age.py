@@ -55,7 +55,6 @@ def test_the_clamped_bits_survive_pkcs8(secret):
 )
 def test_an_edit_keeps_the_other_lines(save, first):
     data = save(keygen())
-    assert age.is_identity_file(data)
     ((old_recipient, old),) = age.list_keys(age.read_lines(data)).items()
     new = age.build_key(os.urandom(32))
     new_recipient = age.encode_recipient(new.facts.public_key)
