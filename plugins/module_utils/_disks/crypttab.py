@@ -5,18 +5,13 @@
 
 from __future__ import annotations
 
-import re
-
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.headers import resolve
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 
 _MAX_SIZE = 1024 * 1024
 #: Volumes with these options are not LUKS, or keep no data.
 _SKIPPED_OPTIONS = frozenset(["plain", "swap", "tmp", "tcrypt", "veracrypt", "bitlk", "fvault2"])
 _RANDOM_KEYS = ("/dev/urandom", "/dev/random")
-_TAGS = ("UUID", "PARTUUID", "LABEL", "PARTLABEL")
-_OCTAL_ESCAPE = re.compile(r"\\0?([0-1][0-7]{2})")
-#: The characters that udev escapes in the name of a link.
-_UNSAFE_IN_LINK = re.compile(r"[^0-9A-Za-z#+.:=@_\x80-\U0010ffff-]")
 
 
 def list_headers(path: str, problems: list[str]) -> list[str]:
@@ -48,16 +43,4 @@ def _find_header(device: str = "", key_file: str = "", option_list: str = "") ->
         options[name] = value
     if key_file in _RANDOM_KEYS or not _SKIPPED_OPTIONS.isdisjoint(options):
         return None
-    return _convert_to_path(options.get("header") or device)
-
-
-def _convert_to_path(field: str) -> str:
-    """Return the path that a field names: for a tag such as ``LABEL=data``, udev's link."""
-    text = _OCTAL_ESCAPE.sub(lambda match: chr(int(match[1], 8)), field)
-    tag, _equals, value = text.partition("=")
-    if tag not in _TAGS:
-        return text
-    name = _UNSAFE_IN_LINK.sub(lambda match: f"\\x{ord(match[0]):02x}", value.strip("\"'"))
-    if tag.endswith("UUID"):
-        name = name.lower()
-    return f"/dev/disk/by-{tag.lower()}/{name}"
+    return resolve(options.get("header") or device)

@@ -38,14 +38,22 @@ _MAX_ENTRIES = 32
 _ENTRY_SIZE = 500
 #: Without locks, cryptsetup does not repair a damaged copy of the header.
 _READ_ONLY = "--disable-locks"
+_TAGS = ("UUID", "PARTUUID", "LABEL", "PARTLABEL")
+_OCTAL_ESCAPE = re.compile(r"\\0?([0-1][0-7]{2})")
+#: The characters that udev escapes in the name of a link.
+_UNSAFE_IN_LINK = re.compile(r"[^0-9A-Za-z#+.:=@_\x80-\U0010ffff-]")
 
 
 def resolve(device: str) -> str:
     """Return the path of a device that may be written as in crypttab, such as ``UUID=...``."""
-    tag = re.fullmatch(r'(UUID|PARTUUID|LABEL|PARTLABEL)="?([^"/]+)"?', device)
-    if tag:
-        return f"/dev/disk/by-{tag[1].lower()}/{tag[2]}"
-    return device
+    text = _OCTAL_ESCAPE.sub(lambda match: chr(int(match[1], 8)), device)
+    tag, _equals, value = text.partition("=")
+    if tag not in _TAGS:
+        return text
+    name = _UNSAFE_IN_LINK.sub(lambda match: f"\\x{ord(match[0]):02x}", value.strip("\"'"))
+    if tag.endswith("UUID"):
+        name = name.lower()
+    return f"/dev/disk/by-{tag.lower()}/{name}"
 
 
 def quote(device: str) -> str:
