@@ -54,6 +54,8 @@ options:
           - The C(brainpool) curves (RFC 5639) are for S/MIME in Germany. The task fails if the host's cryptographic
             library does not support them.
           - V(ed25519) and V(ed448) can only sign, V(x25519) and V(x448) can only have O(keys[].usage=key_agreement).
+          - The C(ml-dsa) keys can only sign, and the C(ml-kem) keys can only have O(keys[].usage=key_transport). They
+            were added in version 1.1.0, need cryptography 50 on the host and the controller, and cannot be on a token.
         type: str
         choices:
           - rsa-2048
@@ -71,6 +73,11 @@ options:
           - ed448
           - x25519
           - x448
+          - ml-dsa-44
+          - ml-dsa-65
+          - ml-dsa-87
+          - ml-kem-768
+          - ml-kem-1024
       state:
         description:
           - V(present) ensures that a key with this O(keys[].usage) and O(keys[].algorithm) exists.

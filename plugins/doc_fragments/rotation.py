@@ -59,6 +59,11 @@ options:
           - ed448
           - x25519
           - x448
+          - ml-dsa-44
+          - ml-dsa-65
+          - ml-dsa-87
+          - ml-kem-768
+          - ml-kem-1024
       certificate:
         description:
           - Absolute path of the key's certificate (PEM, the certificate first, then any chain). The successor's

@@ -14,6 +14,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError
@@ -23,6 +24,7 @@ NONSIGNING = ("key_transport", "key_agreement")
 USAGES = [*SIGNING, *NONSIGNING]
 
 _AGREEMENT = ("key_agreement",)
+_TRANSPORT = ("key_transport",)
 _EC_USAGES = (*SIGNING, "key_agreement")
 _RSA_USAGES = (*SIGNING, "key_transport")
 _ASYMMETRIC_PACKAGE = "cryptography.hazmat.primitives.asymmetric"
@@ -31,11 +33,15 @@ _ASYMMETRIC_PACKAGE = "cryptography.hazmat.primitives.asymmetric"
 RSA_SIGNATURE = "rsa"
 ECDSA = "ecdsa"
 EDDSA = "eddsa"
+MLDSA = "mldsa"
+#: The schemes that sign the message itself, without a choice of hash or padding.
+PURE_SCHEMES = (EDDSA, MLDSA)
 
 #: Types of possession challenge (_keys/possession.py). XDH is key agreement as in RFC 7748.
 RSA_OAEP = "rsa-oaep"
 ECDH = "ecdh"
 XDH = "xdh"
+KEM = "kem"
 
 
 @dataclass(frozen=True)
@@ -54,6 +60,7 @@ class Algorithm:
         challenge: How a key for a nonsigning usage proves possession; empty if it cannot.
         for_agents: Whether recovery agents may have such keys. This is part of the stored formats.
         signs_possession_statements: Whether a key may sign the CSR of another key (RFC 9883).
+        module: cryptography's module with the key classes, if it does not have the algorithm's name.
     """
 
     name: str
@@ -66,6 +73,7 @@ class Algorithm:
     challenge: str = ""
     for_agents: bool = False
     signs_possession_statements: bool = False
+    module: str = ""
 
     def curve(self) -> Any:
         """Return cryptography's object for this elliptic curve."""
@@ -73,7 +81,7 @@ class Algorithm:
 
     def get_key_class(self, visibility: str) -> Any:
         """Return cryptography's ``Private`` or ``Public`` key class for this key type. Named curves have none."""
-        module = import_module(f"{_ASYMMETRIC_PACKAGE}.{self.name}")
+        module = import_module(f"{_ASYMMETRIC_PACKAGE}.{self.module or self.name}")
         return getattr(module, f"{self.library}{visibility}Key")
 
 
@@ -126,18 +134,23 @@ _RFC8410_TYPES = (
     ),
     Algorithm("x448", "1.3.101.111", _AGREEMENT, "X448", challenge=XDH),
 )
+#: ML-DSA (FIPS 204, RFC 9881) and ML-KEM (FIPS 203, RFC 9935). Older releases of cryptography lack their modules.
+_POST_QUANTUM_TYPES = (
+    Algorithm("ml-dsa-44", "2.16.840.1.101.3.4.3.17", SIGNING, "MLDSA44", signature_scheme=MLDSA, module="mldsa"),
+    Algorithm("ml-dsa-65", "2.16.840.1.101.3.4.3.18", SIGNING, "MLDSA65", signature_scheme=MLDSA, module="mldsa"),
+    Algorithm("ml-dsa-87", "2.16.840.1.101.3.4.3.19", SIGNING, "MLDSA87", signature_scheme=MLDSA, module="mldsa"),
+    Algorithm("ml-kem-768", "2.16.840.1.101.3.4.4.2", _TRANSPORT, "MLKEM768", challenge=KEM, module="mlkem"),
+    Algorithm("ml-kem-1024", "2.16.840.1.101.3.4.4.3", _TRANSPORT, "MLKEM1024", challenge=KEM, module="mlkem"),
+)
 
 CURVES = {algorithm.oid: algorithm for algorithm in _CURVES}
 _BY_CURVE_NAME = {algorithm.library.lower(): algorithm for algorithm in _CURVES}
 RFC8410_TYPES = {algorithm.oid: algorithm for algorithm in _RFC8410_TYPES}
-#: OIDs and names of RFC 9881. If the library supports such keys, they are read only to be refused by their type.
-ML_DSA = {
-    "2.16.840.1.101.3.4.3.17": "ml-dsa-44",
-    "2.16.840.1.101.3.4.3.18": "ml-dsa-65",
-    "2.16.840.1.101.3.4.3.19": "ml-dsa-87",
-}
+POST_QUANTUM_TYPES = {algorithm.oid: algorithm for algorithm in _POST_QUANTUM_TYPES}
+#: The names of ML-DSA's parameter sets by OID, which is the same for a key and its signatures.
+ML_DSA = {algorithm.oid: algorithm.name for algorithm in _POST_QUANTUM_TYPES if algorithm.signature_scheme}
 
-BY_NAME = {algorithm.name: algorithm for algorithm in _CURVES + _RFC8410_TYPES}
+BY_NAME = {algorithm.name: algorithm for algorithm in _CURVES + _RFC8410_TYPES + _POST_QUANTUM_TYPES}
 _RSA_NAMES = ["rsa-2048", "rsa-3072", "rsa-4096", "rsa-6144", "rsa-8192"]
 #: The algorithms of new keys, which are the choices of the options.
 ALGORITHMS = _RSA_NAMES + [name for name, algorithm in BY_NAME.items() if algorithm.usages]
@@ -172,11 +185,15 @@ def find_by_key(key: Any, visibility: str) -> Algorithm | None:
     for algorithm in _RFC8410_TYPES:
         if isinstance(key, algorithm.get_key_class(visibility)):
             return algorithm
+    for algorithm in _POST_QUANTUM_TYPES:
+        is_installed = find_spec(f"{_ASYMMETRIC_PACKAGE}.{algorithm.module}") is not None
+        if is_installed and isinstance(key, algorithm.get_key_class(visibility)):
+            return algorithm
     return None
 
 
 def find_signature_scheme(key: Any, visibility: str) -> str:
-    """Return how a ``Private`` or ``Public`` key object signs: ``rsa``, ``ecdsa``, ``eddsa``, or "" if it cannot."""
+    """Return how a ``Private`` or ``Public`` key object signs, such as ``ecdsa``, or "" if it cannot."""
     algorithm = find_by_key(key, visibility)
     return algorithm.signature_scheme if algorithm else ""
 
@@ -223,8 +240,23 @@ def choose_signature_hash(name: str) -> str | None:
     return None
 
 
+def is_post_quantum(name: str) -> bool:
+    """Return whether the name is that of a supported ML-DSA or ML-KEM parameter set."""
+    return name in BY_NAME and BY_NAME[name].oid in POST_QUANTUM_TYPES
+
+
+def is_kem(name: str) -> bool:
+    """Return whether the name is that of a supported ML-KEM parameter set."""
+    return name in BY_NAME and BY_NAME[name].challenge == KEM
+
+
+def cannot_sign(name: str) -> bool:
+    """Return whether a key of a supported algorithm cannot even sign its own CSR: X25519, X448 and ML-KEM."""
+    return name in BY_NAME and not BY_NAME[name].signature_scheme
+
+
 def can_only_agree(name: str) -> bool:
-    """Return whether the algorithm supports only key agreement, so that a key cannot even sign its own CSR."""
+    """Return whether the algorithm supports only key agreement: X25519 and X448."""
     return get_usages(name) == _AGREEMENT
 
 

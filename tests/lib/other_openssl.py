@@ -18,7 +18,7 @@ def find(version: str) -> Path:
     """Return the path of ``openssl`` in a version such as ``3.5``, and install it from conda-forge if necessary."""
     directory = BUILD / f"openssl-{version}"
     program = directory / "bin/openssl"
-    if not program.exists():
+    if not (directory / ".installed").exists():
         prerequisites.require(f"openssl-{version}")
         subprocess.run([BUILD.parent / "tests/tools/conda-forge", directory, f"openssl={version}"], check=True)
     return program

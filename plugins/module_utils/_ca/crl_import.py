@@ -96,7 +96,7 @@ def _verify(crl: x509.CertificateRevocationList, key: Any) -> None:
     ``is_signature_valid`` is the last resort: it lacks EdDSA in old releases of cryptography, and SHA-1 in new ones.
     """
     scheme = _algorithms.find_signature_scheme(key, "Public")
-    if scheme == _algorithms.EDDSA:
+    if scheme in _algorithms.PURE_SCHEMES:
         key.verify(crl.signature, crl.tbs_certlist_bytes)
     elif scheme == _algorithms.ECDSA and crl.signature_hash_algorithm is not None:
         key.verify(crl.signature, crl.tbs_certlist_bytes, ec.ECDSA(crl.signature_hash_algorithm))

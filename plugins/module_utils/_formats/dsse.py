@@ -8,6 +8,7 @@ The key determines the signature algorithm:
 - RSA: RSASSA-PSS with SHA-256 and a 32-byte salt.
 - P-256, P-384, P-521 and the brainpool curves: ECDSA (DER) with SHA-256, SHA-384 or SHA-512.
 - Ed25519 and Ed448: EdDSA.
+- ML-DSA: pure ML-DSA with an empty context.
 
 ``keyid`` is the signing key's ID, and only a hint: the verifier always supplies the certificate that it trusts.
 """
@@ -115,7 +116,7 @@ def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...]
             raise OptionError(f"keys on the curve {key.curve.name} cannot sign statements; use P-256, P-384 or P-521")
         hash_class = getattr(hashes, algorithm.hash.upper())
         return (ec.ECDSA(hash_class()),)
-    if algorithm.signature_scheme == _algorithms.EDDSA:
+    if algorithm.signature_scheme in _algorithms.PURE_SCHEMES:
         return ()
     return None
 

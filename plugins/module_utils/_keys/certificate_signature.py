@@ -51,7 +51,8 @@ def verify_issuer(certificate: x509.Certificate, issuer: x509.Certificate) -> Ve
         return Verification.UNSUPPORTED
     except ValueError:  # older versions raise this for an unknown type, too
         public_key = identity.public_key_of_certificate(issuer.public_bytes(serialization.Encoding.DER))
-        is_damaged = _algorithms.find_by_name(identity.read_algorithm_name(public_key)) is not None
+        name = identity.read_algorithm_name(public_key)
+        is_damaged = _algorithms.find_by_name(name) is not None and not _algorithms.is_post_quantum(name)
         return Verification.INVALID if is_damaged else Verification.UNSUPPORTED
     return verify(certificate, key)
 

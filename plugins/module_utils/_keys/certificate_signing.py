@@ -43,9 +43,9 @@ def build_authority_key_identifier(
 
 
 def _choose_hash(key: Any) -> Any:
-    """Return the hash for a private key: its curve's (RFC 5480 section 4), None for EdDSA, or else SHA-256."""
+    """Return the hash for a key: its curve's (RFC 5480 section 4), None for EdDSA and ML-DSA, or else SHA-256."""
     algorithm = _algorithms.find_by_key(key, "Private")
-    if algorithm and algorithm.signature_scheme == _algorithms.EDDSA:
+    if algorithm and algorithm.signature_scheme in _algorithms.PURE_SCHEMES:
         return None
     if algorithm and algorithm.hash:
         return getattr(hashes, algorithm.hash.upper())()

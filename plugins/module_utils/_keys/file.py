@@ -231,7 +231,7 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
 def _build_private_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
     """Return a key as DER PKCS#8 with its public metadata; ``container`` is its file's format."""
     facts = _read_pkcs8_facts(info, container)
-    return PrivateKey(pkcs8.encode(info), facts)
+    return PrivateKey(pkcs8.encode(pkcs8.convert_to_seed_form(info)), facts)
 
 
 def _read_pkcs8_facts(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:

@@ -16,7 +16,11 @@ import functools
 import hashlib
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import CURVES, ML_DSA, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
+    CURVES,
+    POST_QUANTUM_TYPES,
+    RFC8410_TYPES,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
@@ -143,7 +147,9 @@ def _get_algorithm_name(parts: _PublicKeyInfo) -> str:
         return RFC8410_TYPES[oid].name
     if oid == DSA:
         return "dsa"
-    return ML_DSA.get(oid, oid)
+    if oid in POST_QUANTUM_TYPES:
+        return POST_QUANTUM_TYPES[oid].name
+    return oid
 
 
 def read_curve_oid(parameters: der.Element | None) -> str:

@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import POST_QUANTUM_TYPES, RFC8410_TYPES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, usage_attribute
 
@@ -135,6 +135,7 @@ def extract_public_key(info: PrivateKeyInfo) -> bytes:
 
     Raises:
         FormatError: The key is malformed, or its type is unsupported.
+        KeyUnreadable: An ML-DSA or ML-KEM key cannot be used (post_quantum.py).
     """
     public_key = _extract_public_key_by_algorithm(info)
     if info.public_key is not None:
@@ -156,15 +157,22 @@ def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
         return _derive_dsa_public_key(info)
     if info.algorithm_oid in RFC8410_TYPES:
         return _derive_rfc8410_public_key(info)
-    if info.algorithm_oid in ML_DSA:
-        return _derive_with_cryptography(info)
+    if info.algorithm_oid in POST_QUANTUM_TYPES:
+        # Imported lazily: most keys are of other types.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+
+        return post_quantum.derive_public_key(POST_QUANTUM_TYPES[info.algorithm_oid], info.key)
     raise FormatError(f"private keys of the type {info.algorithm_oid} are not supported")
 
 
-def _derive_with_cryptography(info: PrivateKeyInfo) -> bytes:
-    """Derive a private key's DER SubjectPublicKeyInfo with the cryptography library, which raises if it is too old."""
-    key = serialization.load_der_private_key(encode(replace(info, attributes=())), None)
-    return key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+def convert_to_seed_form(info: PrivateKeyInfo) -> PrivateKeyInfo:
+    """Reduce an ML-DSA or ML-KEM key that ``extract_public_key`` has accepted to its seed; return others unchanged."""
+    if info.algorithm_oid not in POST_QUANTUM_TYPES:
+        return info
+    # Imported lazily: most keys are of other types.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+
+    return replace(info, key=post_quantum.convert_to_seed_form(POST_QUANTUM_TYPES[info.algorithm_oid], info.key))
 
 
 def _read_rsa_public_key(key: bytes) -> bytes:

@@ -13,7 +13,9 @@ Although the controller chooses the input, the host is not a decryption oracle:
 - Elliptic curves: the host reveals an HMAC under the shared secret, never the secret. Submitting the ephemeral key of
   another message yields a pseudo-random answer that decrypts nothing. cryptography refuses points that are not on the
   curve, and X25519/X448 points of small order.
-- Every invalid challenge raises the same PossessionNotProven.
+- ML-KEM: likewise, with the decapsulated secret. Any ciphertext of the right size has an answer (FIPS 203, implicit
+  rejection), so only the comparison on the controller proves anything.
+- Every other invalid challenge raises the same PossessionNotProven.
 
 This would break if the answer contained any bits of Z, or if C were omitted from the label and the HMAC.
 """
@@ -29,6 +31,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
     BY_NAME,
     ECDH,
+    KEM,
     RSA_OAEP,
     XDH,
     Algorithm,
@@ -42,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge, ChallengeMaterial
 
 try:
@@ -65,16 +68,18 @@ def generate_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
 
     Raises:
         PossessionNotProven: The public key has another key ID, or supports neither encryption nor key agreement.
+        MissingLibrary: This machine's cryptography is too old for an ML-KEM key.
     """
     if canonical.hash_bytes(public_key) != key_id:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     nonce = os.urandom(16).hex()
     try:
+        post_quantum.require_library(identity.read_algorithm_name(public_key))
         material, secret = _generate_material(_load_public_key(public_key), key_id, nonce)
     except (FormatError, ValueError) as error:
         raise PossessionNotProven(
             f"key {key_id}: this public key supports neither encryption nor key agreement; only these can be "
-            f"archived: RSA keys, {format_algorithms_for_usage('key_agreement')}"
+            f"archived: RSA and ML-KEM keys, {format_algorithms_for_usage('key_agreement')}"
         ) from error
     return {"nonce": nonce, **material}, _compute_answer(secret, key_id, nonce)
 
@@ -90,13 +95,17 @@ def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str
         raise PossessionNotProven(f"key {key_id}: the challenge is for a different key")
 
     try:
-        is_rsa = _find_challenge_type(private_key, "Private") == RSA_OAEP
-        member = "ciphertext" if is_rsa else "ephemeral_key"
+        challenge_type = _find_challenge_type(private_key, "Private")
+        member = "ciphertext" if challenge_type in (RSA_OAEP, KEM) else "ephemeral_key"
         canonical.check_fields(challenge, {"nonce": str, member: str}, "challenge")
         if not _NONCE.fullmatch(challenge["nonce"]):
             raise FormatError("challenge: the nonce is not 32 hexadecimal digits")
-        recover_secret = _decrypt_challenge_secret if is_rsa else _derive_challenge_secret
-        secret = recover_secret(private_key, key_id, challenge)
+        if challenge_type == RSA_OAEP:
+            secret = _decrypt_challenge_secret(private_key, key_id, challenge)
+        elif challenge_type == KEM:
+            secret = private_key.decapsulate(canonical.decode_base64(challenge["ciphertext"]))
+        else:
+            secret = _derive_challenge_secret(private_key, challenge)
     # All invalid challenges have one outcome; "from None" hides the inner error, which would distinguish them.
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm):
         raise PossessionNotProven(f"key {key_id}: the possession challenge was not created for this key") from None
@@ -113,7 +122,7 @@ def check_answer(expected: str, answer: object) -> None:
 
 
 def _find_challenge_type(key: Any, visibility: str) -> str:
-    """Return a key's proof-of-possession method: RSA-OAEP, ECDH, XDH or ""; ``visibility`` is Public or Private."""
+    """Return a key's proof-of-possession method, such as ECDH, or ""; ``visibility`` is Public or Private."""
     algorithm = find_by_key(key, visibility)
     return algorithm.challenge if algorithm else ""
 
@@ -136,8 +145,12 @@ def _build_oaep_padding(key_id: str, nonce: str) -> Any:
 
 
 def _generate_material(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
-    """Return the RSA ciphertext or ephemeral public key of a proof-of-possession challenge, and its secret."""
-    if _find_challenge_type(public_key, "Public") == RSA_OAEP:
+    """Return the ciphertext or ephemeral public key of a proof-of-possession challenge, and its secret."""
+    challenge_type = _find_challenge_type(public_key, "Public")
+    if challenge_type == KEM:
+        secret, ciphertext = public_key.encapsulate()
+        return {"ciphertext": canonical.encode_base64(ciphertext)}, secret
+    if challenge_type == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
         ciphertext = public_key.encrypt(secret, _build_oaep_padding(key_id, nonce))
         return {"ciphertext": canonical.encode_base64(ciphertext)}, secret
@@ -157,7 +170,7 @@ def _decrypt_challenge_secret(private_key: Any, key_id: str, challenge: Challeng
     return secret
 
 
-def _derive_challenge_secret(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
+def _derive_challenge_secret(private_key: Any, challenge: Challenge) -> bytes:
     """Return the secret shared with the challenge's ephemeral key."""
     ephemeral_key = _load_public_key(canonical.decode_base64(challenge["ephemeral_key"]))
     return _compute_shared_secret(private_key, ephemeral_key)

@@ -9,7 +9,7 @@ from typing import TypedDict
 
 
 class ChallengeMaterial(TypedDict, total=False):
-    """Exactly one member is present, in base64: ``ciphertext`` for RSA, ``ephemeral_key`` for key agreement."""
+    """Exactly one member is present, in base64: ``ciphertext`` for RSA and ML-KEM, or else ``ephemeral_key``."""
 
     ciphertext: str
     ephemeral_key: str

@@ -112,8 +112,8 @@ def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(usage, critical=True)
 
-    is_eddsa = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
-    signature_hash = None if is_eddsa else hashes.SHA256()
+    is_pure = _algorithms.find_signature_scheme(key, "Private") in _algorithms.PURE_SCHEMES
+    signature_hash = None if is_pure else hashes.SHA256()
     pem: bytes = builder.sign(key, signature_hash).public_bytes(serialization.Encoding.PEM)
     return pem
 

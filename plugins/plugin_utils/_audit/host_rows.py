@@ -31,7 +31,7 @@ _ALGORITHM = re.compile(
     rf"rsa(?:ssa-pss)?(?:-[1-9][0-9]{{1,4}})?|dsa|(?:ec-)?{_OID}|"
     r"ec-(?:explicit|p[0-9]{3}|(?:sec[pt]|brainpoolp)[0-9]{3}[kr][12])"
 )
-_ALGORITHM_NAMES = frozenset([*_algorithms.BY_NAME, *_algorithms.ML_DSA.values()])
+_ALGORITHM_NAMES = frozenset(_algorithms.BY_NAME)
 UNKNOWN = "unknown"
 _MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
 _MODE = re.compile("[0-7]{3,5}")
