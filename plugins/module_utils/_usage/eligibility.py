@@ -13,7 +13,7 @@ list to usage.md.
     certificate in its directory, or is stored in a ``.ssh`` directory or under ``/etc/ssh``.
  4. SigningUsageRefused: the declared usage, or the usage in the key or its receipt, is for signing or authentication.
     The class is ``SigningAttributeRefused`` when the key's token attributes allow signing.
- 5. UnknownUsageRefused: no usage is stated anywhere (X25519 and X448 keys imply one by their type).
+ 5. UnknownUsageRefused: no usage is stated anywhere (X25519, X448 and ML-KEM keys imply one by their type).
  6. UsageAlgorithmRefused: the algorithm does not support a stated usage.
  7. UsageConflictRefused: the key itself carries several usages, or one that cannot be read.
  8. SigningCertificateRefused: a certificate or CSR for this key allows digitalSignature, nonRepudiation

@@ -10,10 +10,10 @@ What openssl made of one key and the same extensions is made once in a run.
 from __future__ import annotations
 
 import math
-import os
 import subprocess
 from pathlib import Path
 
+import other_openssl
 import pytest
 from asn1crypto import core, csr, parser, pem, x509
 from cryptography.hazmat.primitives import serialization
@@ -71,6 +71,7 @@ class Workshop:
     """Makes files in one folder that stands for a host: keys and certificates, a home, sshd's folder, the state."""
 
     def __init__(self, folder: Path) -> None:
+        self.openssl = "openssl"
         self.folder = folder
         self.keys = folder / "keys"
         self.home = folder / "home"
@@ -94,7 +95,11 @@ class Workshop:
     def key(self, algorithm: str, name: str = "key.pem") -> Path:
         """A key; each test run makes one per algorithm and name, since making RSA keys is slow."""
         path = self.keys / name
-        path.write_bytes(_once(name.encode(), "genpkey", *_ALGORITHMS[algorithm]))
+        if algorithm.startswith("ml-"):
+            self.openssl = other_openssl.find("3.6")
+            run(self.openssl, "genpkey", "-algorithm", algorithm, "-out", path)
+        else:
+            path.write_bytes(_once(name.encode(), "genpkey", *_ALGORITHMS[algorithm]))
         return path
 
     def dsa_key(self) -> Path:
@@ -116,14 +121,6 @@ class Workshop:
     def openssh_key(self, kind: str, *options: str) -> Path:
         path = self.keys / "id_key"
         run("ssh-keygen", "-q", "-t", kind, "-N", "", "-f", path, *options)
-        return path
-
-    def ml_dsa_key(self) -> Path:
-        """A PKCS#8 with a seed (RFC 9881 section 6): written by hand, since this openssl knows no ML-DSA."""
-        path = self.keys / "key.pem"
-        algorithm = _sequence(core.ObjectIdentifier("2.16.840.1.101.3.4.3.18").dump())
-        seed = core.OctetString(parser.emit(2, 0, 0, os.urandom(32))).dump()
-        path.write_bytes(pem.armor("PRIVATE KEY", _sequence(core.Integer(0).dump(), algorithm, seed)))
         return path
 
     def bind(self, key: Path, inside: str) -> Path:
@@ -165,7 +162,10 @@ class Workshop:
 
     def public_key(self, key: Path) -> Path:
         path = self.folder / (key.name + ".spki")
-        path.write_bytes(_once(key.read_bytes(), "pkey", "-pubout"))
+        if self.openssl == "openssl":
+            path.write_bytes(_once(key.read_bytes(), "pkey", "-pubout"))
+        else:
+            run(self.openssl, "pkey", "-in", key, "-pubout", "-out", path)
         return path
 
     def ssh_line(self, key: Path) -> str:
@@ -181,7 +181,7 @@ class Workshop:
         if where or about not in _made:  # several files hold several certificates
             issue = ("-subj", "/CN=user", "-force_pubkey", public_key, "-CA", authority[0], "-CAkey", authority[1])
             wanted = ("-extfile", self._settings(extensions), "-extensions", "wanted", "-days", 30)
-            _made[about] = run("openssl", "x509", "-new", *issue, *wanted)
+            _made[about] = run(self.openssl, "x509", "-new", *issue, *wanted)
         path.write_bytes(_made[about])
         return path
 

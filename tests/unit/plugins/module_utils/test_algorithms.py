@@ -13,6 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import post_quantum_support
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import dsa, ec, rsa
@@ -36,12 +37,11 @@ PLACES = {
     "plugin_utils/_policy/policy.schema.json",
     "plugin_utils/_policy/profiles/default.yml",
 }
-EDWARDS = ("ed25519", "ed448")
 
 
 @pytest.mark.parametrize("word", _algorithms.ALGORITHMS)
 def test_every_key_that_signs_has_its_hash(word: str) -> None:
-    signs = not _algorithms.can_only_agree(word) and word not in EDWARDS
+    signs = word.startswith(("rsa-", "ec-"))
     assert bool(_algorithms.choose_signature_hash(word)) == signs
 
 
@@ -71,7 +71,7 @@ def test_an_algorithm_that_can_only_sign_has_no_nonsigning_usage(word: str) -> N
                 _algorithms.check_usage(usage, word)
 
 
-@pytest.mark.parametrize("word", ["ec-secp256k1", "dsa", "rsassa-pss", "ml-dsa-65", "2.16.840.1.101.3.4.3.20", "x"])
+@pytest.mark.parametrize("word", ["ec-secp256k1", "dsa", "rsassa-pss", "ml-kem-512", "2.16.840.1.101.3.4.3.20", "x"])
 def test_other_types_have_no_usage(word: str) -> None:
     assert _algorithms.get_usages(word) == ()
 
@@ -86,6 +86,8 @@ def test_a_new_algorithm_touches_five_files(word: str) -> None:
 
 #: One RSA size stands for all, because they share a row.
 SUPPORTED = ["rsa-2048", *(word for word, row in _algorithms.BY_NAME.items() if row.usages)]
+if not post_quantum_support.IS_AVAILABLE:
+    SUPPORTED = [word for word in SUPPORTED if not word.startswith("ml-")]
 
 
 def generate_key(word: str):

@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Al
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 
-#: The larger RSA keys are made in the same way and take seconds.
-MADE = [word for word in ALGORITHMS if word == "rsa-2048" or not word.startswith("rsa-")]
+#: The larger RSA keys are made in the same way and take seconds. test_post_quantum.py has ML-DSA and ML-KEM.
+MADE = [word for word in ALGORITHMS if word == "rsa-2048" or not word.startswith(("rsa-", "ml-"))]
 PAIRS = [(word, usage) for word in MADE for usage in get_usages(word)]
 
 #: The DER of the attribute's BIT STRING, as docs/formats.md and RFC 5280 section 4.2.1.3 give the bits.
@@ -127,7 +127,7 @@ def test_rsa_batches_keep_their_order_and_their_sizes():
 def test_every_other_pair_is_refused():
     allowed = {(word, usage) for word in ALGORITHMS for usage in get_usages(word)}
     assert {(word, usage) for word, usage in allowed if usage in usage_attribute.NONSIGNING} == {
-        *((word, "key_transport") for word in ALGORITHMS if word.startswith("rsa-")),
+        *((word, "key_transport") for word in ALGORITHMS if word.startswith(("rsa-", "ml-kem-"))),
         *((word, "key_agreement") for word in ALGORITHMS if word.startswith(("ec-", "x"))),
     }
     for word in (*ALGORITHMS, "rsa-1024", "dsa", "ec-secp256k1", ""):

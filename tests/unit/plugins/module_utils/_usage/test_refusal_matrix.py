@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import converted_keys
-import cryptography
+import post_quantum_support
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
@@ -42,11 +42,6 @@ ENCRYPTION_ONLY = {
 }
 KU_RSA, KU_EC = "keyUsage = critical, keyEncipherment, dataEncipherment", "keyUsage = critical, keyAgreement"
 DUAL_USE = "keyUsage = critical, keyEncipherment, digitalSignature"
-
-
-#: An ML-DSA key is refused by its type where the library knows it, and as unreadable where it does not: both before
-#: anything of it is looked at.
-ML_DSA_REFUSAL = "SigningOnlyTypeRefused" if int(cryptography.__version__.split(".")[0]) >= 47 else "KeyUnreadable"
 
 
 @dataclass(frozen=True)
@@ -395,7 +390,6 @@ REFUSED = [
     Row("ed448", "SigningOnlyTypeRefused", key_of("ed448", KA, accept=True)),
     Row("dsa", "SigningOnlyTypeRefused", lambda workshop: Case(workshop.dsa_key(), KT, accept=True)),
     Row("rsassa-pss", "SigningOnlyTypeRefused", key_of("rsassa-pss", KT, accept=True)),
-    Row("ml-dsa-65", ML_DSA_REFUSAL, lambda workshop: Case(workshop.ml_dsa_key(), KT, accept=True)),
     Row("ed25519, nothing declared", "SigningOnlyTypeRefused", key_of("ed25519")),
     Row("ed25519, OpenSSH format", "SigningOnlyTypeRefused", openssh("ed25519", KA)),
     # 2. OpenSSH's own format
@@ -608,6 +602,31 @@ ACCEPTED = [
     ),
     Row("commented out in authorized_keys", KT, ssh_use(in_file("home/.ssh/authorized_keys", "# "))),
 ]
+
+
+POST_QUANTUM = [
+    Row("ml-dsa-44", "SigningOnlyTypeRefused", key_of("ml-dsa-44")),
+    Row("ml-dsa-65, mislabelled", "SigningOnlyTypeRefused", key_of("ml-dsa-65", KT, accept=True)),
+    Row("ml-dsa-87, marked for encryption", "SigningOnlyTypeRefused", bound("ml-dsa-87", KT, KT)),
+    Row("ml-dsa-87, certified for encryption", "SigningOnlyTypeRefused", certified("ml-dsa-87", KU_ONE)),
+    Row("ml-kem, authentication", "SigningUsageRefused", key_of("ml-kem-768", "authentication")),
+    Row("ml-kem, key_agreement", "UsageAlgorithmRefused", key_of("ml-kem-768", KA)),
+    Row("ml-kem, dual use", "SigningCertificateRefused", certified("ml-kem-768", DUAL_USE, named=False)),
+    Row("ml-kem, TLS", "ExtendedKeyUsageRefused", certified("ml-kem-1024", KU_ONE, "extendedKeyUsage = serverAuth")),
+    Row("ml-kem, keyAgreement", "UsageConflictRefused", certified("ml-kem-1024", KU_EC)),
+    Row("ml-kem-512", "KeyUnreadable", key_of("ml-kem-512", KT)),
+    Row("ml-kem-768 without anything", KT, key_of("ml-kem-768")),
+    Row("ml-kem-1024 certificate", KT, certified("ml-kem-1024", KU_ONE)),
+]
+
+
+@pytest.mark.parametrize("row", POST_QUANTUM, ids=lambda row: row.name)
+def test_post_quantum_keys(workshop, row: Row) -> None:
+    try:
+        outcome = judge(workshop, row.make(workshop))
+    except (_errors.ArchiveRefusal, _errors.KeyUnreadable) as error:
+        outcome = type(error).__name__
+    assert outcome == (row.expected if post_quantum_support.IS_AVAILABLE else "KeyUnreadable")
 
 
 @pytest.mark.parametrize("row", REFUSED, ids=lambda row: row.name)
