@@ -277,9 +277,11 @@ def check_can_generate(name: str, usage: str) -> None:
     if usage not in USAGES:
         raise AlgorithmError(f"usage: {usage!r} is unknown; choose one of {', '.join(USAGES)}")
     if usage not in get_usages(name):
-        raise AlgorithmError(
-            f"algorithm: {name} cannot have the usage {usage}; choose one of {format_algorithms_for_usage(usage)}"
-        )
+        message = f"algorithm: {name} cannot have the usage {usage}; choose one of {format_algorithms_for_usage(usage)}"
+        own_usage = find_nonsigning_usage(name)
+        if own_usage and usage in NONSIGNING:
+            message += f", or set usage: {own_usage}"
+        raise AlgorithmError(message)
     if not _can_prove_possession(name, usage):
         raise AlgorithmError(f"algorithm: {name} has no proof of possession for the usage {usage}; choose another one")
 

@@ -243,10 +243,11 @@ def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str)
     try:
         _algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
+        remedy = offer("If you have changed the key's algorithm, run the playbook rotate", "run", playbook="rotate")
         raise UsageAlgorithmRefused(
             f"{_describe_key(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} "
-            "cannot have. RSA keys can have key_transport; "
-            f"{_algorithms.format_algorithms_for_usage('key_agreement')} can have key_agreement."
+            "cannot have. RSA and ML-KEM keys can have key_transport; "
+            f"{_algorithms.format_algorithms_for_usage('key_agreement')} can have key_agreement. {remedy}."
         ) from error
 
 

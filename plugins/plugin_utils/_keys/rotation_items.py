@@ -128,6 +128,12 @@ class RotationItems:
         """Return the items of key_archive for those of these keys that are archived."""
         return self._convert([self._declared[key] for key in keys if self.is_archived(key)], "key_archive")
 
+    def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
+        """Return the items of key_archive for those of these keys that are archived and get a successor."""
+        algorithms = {key.key: key.row["algorithm"] for key in keys if key.plan.step is not NextStep.CERTIFY}
+        items = self.list_archive_items(algorithms)
+        return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
+
     def build_lists(self, key: PlannedKey) -> ModuleLists:
         """Return, by module, the items that certify a key again, or that generate, archive and certify its successor.
 

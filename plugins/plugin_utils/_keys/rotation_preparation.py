@@ -58,7 +58,7 @@ def prepare(state: RotationState, modules: Modules) -> None:
     state.prepared.update(keys)
     _correct_locations(state, planned)
     items = _concatenate([lists[key] for key in keys])
-    old_items = state.items.list_archive_items(key.key for key in planned if key.plan.step is not NextStep.CERTIFY)
+    old_items = state.items.list_outgoing_items(planned)
 
     state.begin_step(keys, last_module=[module for module in _MODULES if items[module]][-1])
     rotation_steps.attach_archive_facts(state, old_items, is_stable=True)

@@ -13,6 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_calls import build_step
@@ -132,7 +133,8 @@ def discard(state: RotationState, modules: Modules) -> None:
 
     archive_items = []
     for key in planned:
-        archive_items += build_lists(state, key).get("key_archive", [])
+        for item in build_lists(state, key).get("key_archive", []):
+            archive_items.append(derived_items.build_outgoing_item(item, key.row["next_algorithm"]))
     owners = {key.row["next"]: key.key for key in planned}
     archived = archive(state, modules, archive_items, skips_refused=True, owners=owners)
     # Check mode seals nothing, so private_key would refuse to remove these keys for lack of an archive.

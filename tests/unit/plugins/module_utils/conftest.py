@@ -56,10 +56,10 @@ def run(*command: object, stdin: bytes | None = None) -> bytes:
     return subprocess.run(words, input=stdin, env=build_openssl_environment(), capture_output=True, check=True).stdout
 
 
-def _once(content: bytes, *command: object) -> bytes:
+def _once(content: bytes, *command: object, openssl: object = "openssl") -> bytes:
     """What openssl makes of this content; each test run asks once for the same."""
     if (content, command) not in _made:
-        _made[content, command] = run("openssl", *command, stdin=content)
+        _made[content, command] = run(openssl, *command, stdin=content)
     return _made[content, command]
 
 
@@ -130,7 +130,7 @@ class Workshop:
 
     def mark(self, key: Path, bits: bytes) -> Path:
         """The same with the BIT STRING as some program writes it."""
-        plain = _once(key.read_bytes(), "pkcs8", "-topk8", "-nocrypt", "-outform", "DER")
+        plain = _once(key.read_bytes(), "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", openssl=self.openssl)
         usage = parser.emit(0, 1, 17, bits)
         attribute = _sequence(core.ObjectIdentifier("2.5.29.15").dump(), usage)
         bound = _sequence(parser.parse(plain)[4], parser.emit(2, 1, 0, attribute))
@@ -162,10 +162,7 @@ class Workshop:
 
     def public_key(self, key: Path) -> Path:
         path = self.folder / (key.name + ".spki")
-        if self.openssl == "openssl":
-            path.write_bytes(_once(key.read_bytes(), "pkey", "-pubout"))
-        else:
-            run(self.openssl, "pkey", "-in", key, "-pubout", "-out", path)
+        path.write_bytes(_once(key.read_bytes(), "pkey", "-pubout", openssl=self.openssl))
         return path
 
     def ssh_line(self, key: Path) -> str:
