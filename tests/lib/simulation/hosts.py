@@ -27,6 +27,23 @@ DECRYPTION_KEYS = ("mail", "backup", "alice")
 KEY_NAMES = ("www", "api", "shop", "smtp", "partner", "mail", "backup")
 
 
+def is_for_decryption(item: dict) -> bool:
+    """Return whether an item declares a decryption key."""
+    return item["usage"] in ("key_agreement", "key_transport")
+
+
+def set_algorithm(item: dict, is_post_quantum: bool, is_strong: bool = False) -> None:
+    """Set an item's algorithm, and the usage that a decryption key of that algorithm has."""
+    if is_for_decryption(item):
+        item["usage"] = "key_transport" if is_post_quantum else "key_agreement"
+    if not is_post_quantum:
+        item["algorithm"] = "ec-p384" if is_strong else "ec-p256"
+    elif is_for_decryption(item):
+        item["algorithm"] = "ml-kem-1024" if is_strong else "ml-kem-768"
+    else:
+        item["algorithm"] = "ml-dsa-87" if is_strong else "ml-dsa-44"
+
+
 class Host:
     """One machine. Its directory stays the same when it is renamed.
 
@@ -34,14 +51,16 @@ class Host:
         items: By the name of each key, its item of ``keyops_keys``.
         variables: The host's other variables.
         is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
+        is_post_quantum: Whether its new items have ML-DSA and ML-KEM keys.
         boots: How often it was installed or rebooted.
         disk: Everything that a backup has and a reinstallation erases.
     """
 
-    def __init__(self, name: str, directory: Path) -> None:
+    def __init__(self, name: str, directory: Path, is_post_quantum: bool = False) -> None:
         """Install a host without keys in a new directory."""
         self.name = name
         self.directory = directory
+        self.is_post_quantum = is_post_quantum
         self.disk = directory / "disk"
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
@@ -77,18 +96,18 @@ class Host:
     def add_item(self, name: str) -> dict:
         """Declare one of the known kinds of key, and return its item."""
         path = self.keys_dir / name
-        decrypts = name in DECRYPTION_KEYS
+        decrypts = name in DECRYPTION_KEYS or name.endswith("-files")
         item = {
             "key": f"{path}.key",
             "certificate": f"{path}.pem",
             "usage": "key_agreement" if decrypts else "authentication",
-            "algorithm": "ec-p256",
             "request": {
                 "path": f"{path}.csr",
                 "subject": f"CN={name}.example.com",
                 "extended_key_usage": ["emailProtection" if decrypts else "serverAuth"],
             },
         }
+        set_algorithm(item, self.is_post_quantum and name != "smime")
         if name == "sops":
             item = {"key": item["key"], "usage": "key_agreement", "format": "age"}
         elif name == "mail":
@@ -130,7 +149,9 @@ class Host:
         """Copy a key and its certificate from another host, and declare it."""
         for option in ("key", "certificate"):
             shutil.copy(source.items[name][option], self.keys_dir)
-        self.add_item(name)
+        item = self.add_item(name)
+        item["usage"] = source.items[name]["usage"]
+        item["algorithm"] = source.items[name]["algorithm"]
 
     def declare(self, name: str, item: dict) -> None:
         """Put an item into the inventory, with the service that uses a key of this name."""
@@ -142,7 +163,7 @@ class Host:
     def has_signing_key_beside(self, path: str) -> bool:
         """Return whether a signing key is declared in the directory of a file."""
         directory = Path(path).parent
-        items = [item for item in self.items.values() if item["usage"] != "key_agreement"]
+        items = [item for item in self.items.values() if not is_for_decryption(item)]
         return any(Path(item["key"]).parent == directory for item in items)
 
     def list_present_items(self) -> dict[str, dict]:

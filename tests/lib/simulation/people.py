@@ -65,9 +65,14 @@ class Agent:
         self.renew()
 
         if self.name in _POST_QUANTUM_NAMES:
+            self.add_post_quantum_key()
+
+    def add_post_quantum_key(self) -> None:
+        """Generate an ML-KEM key, unless the agent has one."""
+        path = self.files.folder / "post-quantum.key"
+        if not path.exists():
             self.files.make_post_quantum_key()
-            content = (directory / "post-quantum.key").read_bytes()
-            self.post_quantum_key = serialization.load_pem_private_key(content, None)
+        self.post_quantum_key = serialization.load_pem_private_key(path.read_bytes(), None)
 
     def renew(self) -> None:
         """Issue new certificates for the same keys."""
@@ -113,6 +118,12 @@ class Office:
         name = f"{_NAMES[index]}{generation or ''}"
         self.agents[name] = Agent(self._directory / name, self._authority)
         return name
+
+    def add_post_quantum_keys(self) -> None:
+        """Have each of today's agents who can do so generate an ML-KEM key. A later agent may again have none."""
+        for agent in self.list_current():
+            if agent.has_keys:
+                agent.add_post_quantum_key()
 
     def replace(self, name: str) -> None:
         """Put a new agent in another's place in the inventory."""

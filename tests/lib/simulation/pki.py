@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, mldsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from simulation.clock import Clock
@@ -49,7 +49,17 @@ def allows_signing(certificate: x509.Certificate) -> bool:
 
 def allows_encryption(certificate: x509.Certificate) -> bool:
     """Return whether people may encrypt to a certificate."""
-    return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.key_agreement
+    usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
+    return usage.key_agreement or usage.key_encipherment
+
+
+def is_kem(private_key: object) -> bool:
+    """Return whether a key is an ML-KEM key."""
+    return hasattr(private_key, "decapsulate")
+
+
+def _sign(builder: x509.CertificateBuilder, key: object) -> x509.Certificate:
+    return builder.sign(key, hashes.SHA256() if isinstance(key, ec.EllipticCurvePrivateKey) else None)
 
 
 def _build_usage(*bits: str) -> x509.KeyUsage:
@@ -77,8 +87,15 @@ class Authority:
         self.is_down = False
         self.published_crl = b""
         self._clock = clock
-        self._root_key = generate_key()
-        self._key = generate_key()
+        self._install_keys(generate_key(), generate_key())
+
+    def use_post_quantum_keys(self) -> None:
+        """Start again with ML-DSA keys, before anything is issued."""
+        self._install_keys(mldsa.MLDSA87PrivateKey.generate(), mldsa.MLDSA65PrivateKey.generate())
+
+    def _install_keys(self, root_key: object, key: object) -> None:
+        self._root_key = root_key
+        self._key = key
         self.root = self._certify_ca("Root CA", self._root_key, days=30 * 365)
         write_key(self.key_path, self._key)
         self.renew()
@@ -118,7 +135,7 @@ class Authority:
         builder = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False)
         if signs:
             builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
-        certificate = builder.sign(self._key, hashes.SHA256())
+        certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
     def issue_dual_use(self, name: str, public_key: object) -> bytes:
@@ -126,7 +143,7 @@ class Authority:
         builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
         builder = builder.add_extension(_build_usage("digital_signature", "key_agreement"), critical=True)
         builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.EMAIL_PROTECTION]), critical=False)
-        certificate = builder.sign(self._key, hashes.SHA256())
+        certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
     def answer(self, request: x509.CertificateSigningRequest) -> bytes:
@@ -136,7 +153,7 @@ class Authority:
         for extension in request.extensions:
             if not isinstance(extension.value, x509.SubjectKeyIdentifier):
                 builder = builder.add_extension(extension.value, extension.critical)
-        certificate = builder.sign(self._key, hashes.SHA256())
+        certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
     def self_sign(self, name: str, key: ec.EllipticCurvePrivateKey, usage: str, days: int) -> bytes:
@@ -151,7 +168,7 @@ class Authority:
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         if key is not self._root_key:
             builder = builder.add_extension(x509.NameConstraints([x509.DNSName("example.com")], None), critical=True)
-        return builder.sign(self._root_key, hashes.SHA256())
+        return _sign(builder, self._root_key)
 
     def _start(self, name: str, public_key: object, issuer: str, issuer_key: object, days: int) -> object:
         now = self._clock.now()

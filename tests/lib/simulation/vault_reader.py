@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import json
 import shutil
 import sqlite3
@@ -90,6 +91,21 @@ class VaultContents:
                     return plaintext
         return None
 
+    def can_open_without_layers(self, key_id: str, agents: Collection[Agent]) -> bool:
+        """Return whether these agents' shares without a post-quantum layer, from any revisions, decrypt a key."""
+        pools: dict[tuple[str, int, int], set[bytes]] = {}
+        for record in self.records[key_id]:
+            for index, group in enumerate(record["groups"]):
+                pool = pools.setdefault((f"sealed/{record['sealed_key']}", index, group["threshold"]), set())
+                pool.update(self._decrypt_shares(group, agents, removes_layers=False))
+
+        for (name, index, threshold), pool in pools.items():
+            for shares in itertools.combinations(pool if name in self.objects else (), threshold):
+                # Shares do not fit together if they have the same number, or if a resharing lies between them.
+                with contextlib.suppress(ValueError, keywrap.InvalidUnwrap):
+                    return _open_sealed_key(self.objects[name], index, shares)[0] == key_id
+        return False
+
     def list_holders(self, key_id: str, agents: Collection[Agent]) -> frozenset[str]:
         """Return the names of those of these agents whom a revision of a key lists."""
         holders = set()
@@ -98,14 +114,14 @@ class VaultContents:
                 holders.update(holder["agent_id"] for holder in group["agents"])
         return frozenset(agent.name for agent in agents if agent.agent_id in holders)
 
-    def _decrypt_shares(self, group: dict, agents: Collection[Agent]) -> Iterator[bytes]:
+    def _decrypt_shares(self, group: dict, agents: Collection[Agent], removes_layers: bool = True) -> Iterator[bytes]:
         by_id = {agent.agent_id: agent for agent in agents}
         for holder in group["agents"]:
             agent = by_id.get(holder["agent_id"])
             name = f"{holder['agent_id']}/{holder['share']}"
             if agent and f"shares/{name}" in self.objects:
                 yield _decrypt_share(self.objects[f"shares/{name}"], agent)
-            elif agent and f"layered/{name}" in self.objects:
+            elif agent and removes_layers and f"layered/{name}" in self.objects:
                 yield _decrypt_share(_remove_layer(self.objects[f"layered/{name}"], agent), agent)
 
 

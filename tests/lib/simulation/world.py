@@ -36,6 +36,7 @@ class World:
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
         self.is_ca_on_controller = True
+        self.is_post_quantum = False
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
         self.hosts: list[Host] = []
         self.machines: list[Host] = []
@@ -51,10 +52,16 @@ class World:
         certificate = self.authority.self_sign("officer", officer_key, "digital_signature", days=30 * 365)
         self.officer_certificate.write_bytes(certificate)
 
+    def use_post_quantum_keys(self) -> None:
+        """Give the CA, the agents and all hosts post-quantum keys. There must be no host yet."""
+        self.is_post_quantum = True
+        self.authority.use_post_quantum_keys()
+        self.office.add_post_quantum_keys()
+
     def add_host(self, *key_names: str) -> Host:
         """Install a host, and put it into the inventory with these keys."""
         name = f"host{len(self.machines) + 1}"
-        host = Host(name, self.directory / name)
+        host = Host(name, self.directory / name, self.is_post_quantum)
         for key_name in key_names:
             host.add_item(key_name)
         self.machines.append(host)

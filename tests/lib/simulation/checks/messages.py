@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator
 
 from simulation import drill, pki
 from simulation.checks.transition import Transition, require
+from simulation.hosts import is_for_decryption
 from simulation.ledger import Key, Ledger, State
 from simulation.people import Agent
 from simulation.vault_reader import VaultContents
@@ -65,7 +66,7 @@ def _list_declared_decryption_keys(step: Transition) -> Iterator[Key]:
     for host in step.list_hosts():
         for item in host.list_present_items().values():
             key = step.after.find_key(item["key"])
-            if key and item["usage"] == "key_agreement" and not step.is_skipped(item):
+            if key and is_for_decryption(item) and not step.is_skipped(item):
                 yield key
 
 

@@ -11,10 +11,11 @@ import functools
 from collections.abc import Iterator
 
 import luks_images
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from simulation import letters, services
 from simulation.checks.transition import Transition, require
+from simulation.hosts import is_for_decryption
 from simulation.ledger import Key
 
 
@@ -48,7 +49,7 @@ def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
 def list_mislabelled_keys(step: Transition) -> Iterator[tuple[str, Key]]:
     """Yield the host and key of each item that is declared for decryption, although there is evidence that it signs."""
     for host in step.list_hosts():
-        paths = [item["key"] for item in host.list_present_items().values() if item["usage"] == "key_agreement"]
+        paths = [item["key"] for item in host.list_present_items().values() if is_for_decryption(item)]
         for copy in step.before.copies:
             is_registered = f"signing/{copy.key.key_id}" in step.before.vault.objects
             if copy.path in paths and (copy.shows_signing or is_registered):
@@ -125,6 +126,8 @@ def _list_encodings(private_key: object) -> list[bytes]:
     """Return a part of a key's secret number as bytes, in hex, and in base64 at each possible offset."""
     if isinstance(private_key, ec.EllipticCurvePrivateKey):
         number = private_key.private_numbers().private_value.to_bytes(66, "big")
+    elif isinstance(private_key, rsa.RSAPrivateKey):
+        number = private_key.private_numbers().p.to_bytes(512, "big")
     else:
         number = private_key.private_bytes_raw()
     secret = number[-24:].replace(b"\n", b"")

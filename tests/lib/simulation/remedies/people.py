@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from pathlib import Path
 
-from simulation import drill, services
+from simulation import drill, pki, services
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.remedies import hosts
@@ -110,7 +110,7 @@ def _declare(simulation: Simulation, copy: Copy) -> None:
         copy.host.add_item(name)
         return
     path = copy.path.partition("#")[0]
-    item = {"key": path, "usage": "key_agreement"}
+    item = {"key": path, "usage": "key_transport" if pki.is_kem(copy.key.private_key) else "key_agreement"}
     if b"AGE-SECRET-KEY-1" in simulation.state.files[path]:
         item["format"] = "age"
     elif b"ENCRYPTED" in simulation.state.files[path]:

@@ -23,8 +23,6 @@ def hire(simulation: Simulation, choices: Choices) -> None:
     login = host.add_item(f"{name}-login")
     login["request"]["extended_key_usage"] = ["clientAuth"]
     files = host.add_item(f"{name}-files")
-    files["usage"] = "key_agreement"
-    files["request"]["extended_key_usage"] = ["emailProtection"]
     for item in (login, files):
         item["key_owner"] = f"{name}@example.com"
     simulation.run(Run("provision", limit=host.name), manner)

@@ -17,13 +17,15 @@ MAX_HOSTS = 3
 _MAX_KEYS_PER_HOST = 3
 #: By name, options that an operator may set in any item.
 _EDITS = {
-    "algorithm": {"algorithm": "ec-p384"},
-    "regenerate": {"algorithm": "ec-p384", "regenerate": "partial_idempotence"},
+    "algorithm": {},
+    "regenerate": {"regenerate": "partial_idempotence"},
     "reuse_key": {"reuse_key": True},
     "split_shared": {"split_shared": True},
     "absent": {"state": "absent"},
     "expendable": {"destroy_unarchived": True},
 }
+#: These also choose a stronger algorithm.
+_ALGORITHM_EDITS = ("algorithm", "regenerate")
 
 
 def choose_item(simulation: Simulation, choices: Choices) -> tuple[Host, str]:
@@ -55,12 +57,14 @@ def edit_key(simulation: Simulation, choices: Choices) -> None:
     """Set an option of a key, or add a name to its certificate."""
     host, name = choose_item(simulation, choices)
     edit = choices.one("set", [*_EDITS, "names"])
-    if name == "sops" and "algorithm" in _EDITS.get(edit, {}):
+    if name == "sops" and edit in _ALGORITHM_EDITS:
         raise NotApplicable
     provision = choose_provision(host, choices)
     item = host.items[name]
     if edit != "names":
         item.update(_EDITS[edit])
+        if edit in _ALGORITHM_EDITS:
+            hosts.set_algorithm(item, host.is_post_quantum, is_strong=True)
     elif "request" in item:
         names = item["request"].setdefault("subject_alt_name", [f"DNS:{name}.example.com"])
         names.append(f"DNS:{name}{len(names)}.example.com")

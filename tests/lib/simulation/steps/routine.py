@@ -19,6 +19,8 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
     """Set up a web server and a mail server, provision them, and make a backup. Every history begins with this."""
     world = simulation.world
     world.is_ca_on_controller = not choices.flag("remote_ca", 0.3)
+    if choices.flag("post_quantum", 0.25):
+        world.use_post_quantum_keys()
     if choices.flag("short_retention", 0.5):
         world.variables["keyops_rotate_keep"] = "1d"
     simulation.habit = Manner(None, choices.flag("always_preview", 0.2), choices.flag("always_repeat", 0.1))
