@@ -89,7 +89,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) -j 2 \
-		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux
+		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
 
 .PHONY: repetitions
 repetitions: setup
@@ -123,6 +123,10 @@ released-demos: setup ## Run each release's own demo against this checkout
 		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
 		rm -rf $$folder; mkdir -p $$folder; tar -xf $$archive -C $$folder --no-same-permissions; $(run) $$folder/demo/run; \
 	done
+
+.PHONY: tutorial
+tutorial: dist ## Follow the tutorial outside the checkout, from the built files and from a Git URL, with packages from PyPI
+	@$(run) tests/tools/stage tutorial pytest tests/installation
 
 .PHONY: machine
 machine:

@@ -9,14 +9,13 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
-import subprocess
 import sys
 import sysconfig
 from contextlib import closing
 from pathlib import Path
 
 import pytest
+import tutorial
 from page_shell import Shell
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -24,24 +23,10 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 AGENT_ENVIRONMENT = CHECKOUT / ".build/venv-agent"
 
 
-def read_sections(page: str) -> dict[str, str]:
-    """The text below each heading of the first two levels."""
-    dummy, *parts = re.split(r"(?m)^##? (.+)\n", (CHECKOUT / page).read_text())
-    return dict(zip(parts[::2], parts[1::2]))
-
-
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A Git repository with the files of the checkout, committed or not."""
     clone = tmp_path_factory.mktemp("clone")
-    listing = ["git", "-c", f"safe.directory={CHECKOUT}", "ls-files", "--cached", "--others", "--exclude-standard"]
-    for name in subprocess.check_output(listing, cwd=CHECKOUT, text=True).splitlines():
-        if (CHECKOUT / name).is_file():
-            (clone / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(CHECKOUT / name, clone / name)
-    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
-    for command in (["init", "--initial-branch=main"], ["add", "."], ["commit", "--message=Test"]):
-        subprocess.run([*git, *command], cwd=clone, check=True, stdout=subprocess.DEVNULL)
+    tutorial.create_clone(clone)
     return clone
 
 
@@ -70,26 +55,16 @@ def environment(tmp_path: Path) -> dict[str, str]:
 
 def test_the_tutorial_from_the_built_files(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
     dist = tmp_path / "dist"
-    steps = [text for title, text in read_sections("docs/tutorial.md").items() if title[0].isdigit()]
     with closing(Shell(clone, environment)) as shell:
         shell.run(f"ansible-galaxy collection build --output-path {dist}")
         shell.run(f"python3 -m hatchling build --target wheel --directory {dist}")
         shell.run(f"cd {dist}")
-        installed, enrolled, dummy, provisioned, status, lost, recovered, audited = map(shell.follow, steps)
-    assert "was installed successfully" in installed
-    assert enrolled.count("Send to the officer") == 3
-    assert "mail1/mail.pem: OK" in provisioned and "mail1/tls.pem: OK" in provisioned
-    assert "1 recoverable (1 of them at risk), 0 not recoverable" in status
-    assert "KeyLost" in lost
-    assert "Meet me at noon." in recovered
-    assert "KL003" in audited and "KL009" in audited
-    assert re.search("Note: .* were not checked: .*badkeys", audited)
-    assert "tls.key.bak" in (tmp_path / "home/keyops-tutorial/keyops-audit/report.html").read_text()
+        tutorial.follow(shell, tutorial.read_steps())
 
 
 def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
     """The host is this machine, with its files in a temporary directory. The scenario fleet runs ``prepare``."""
-    sections = read_sections("README.md")
+    sections = tutorial.read_sections("README.md")
     install, dummy_make = re.findall(r"```sh\n(.*?)```", sections["keyops.lifecycle"], re.DOTALL)
     enrol, inventory, plays = re.findall(r"```\w+\n(.*?)```", sections["The first key"], re.DOTALL)
     fleet, keys = tmp_path / "home/fleet", tmp_path / "keys"

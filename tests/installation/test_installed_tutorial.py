@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The tutorial with nothing from the development environment: pip downloads Ansible and the libraries.
+
+``make tutorial`` runs these tests after ``make dist``. ``tests/integration/test_tutorial.py`` needs no package index,
+and therefore cannot notice a dependency that the wheel does not declare.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import tutorial
+from page_shell import Shell
+
+#: The variables with which pip reaches its index.
+_PIP_VARIABLE = re.compile(r"PIP_.*|SSL_CERT_.*|REQUESTS_CA_BUNDLE|(HTTPS?|NO)_PROXY|XDG_CONFIG_HOME", re.IGNORECASE)
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> Iterator[Shell]:
+    """Start a shell in ``tmp_path``, with a new home directory and no virtual environment."""
+    home = tmp_path / "home"
+    home.mkdir()
+    environment = {
+        "HOME": str(home),
+        "LANG": "C.UTF-8",
+        "NO_COLOR": "1",
+        "PATH": f"{sys.base_prefix}/bin:/usr/bin:/bin",
+        "XDG_CONFIG_HOME": str(Path.home() / ".config"),  # for pip.conf
+        "ANSIBLE_REMOTE_TMP": str(tmp_path / "remote"),  # its default ignores HOME
+    }
+    for name, value in os.environ.items():
+        if _PIP_VARIABLE.fullmatch(name):
+            environment[name] = value
+    with closing(Shell(tmp_path, environment)) as shell:
+        yield shell
+
+
+def test_from_the_built_files(shell: Shell, tmp_path: Path) -> None:
+    steps = tutorial.read_steps()
+    for name in re.findall(r"`(keyops\S+\.(?:tar\.gz|whl))`", steps[0]):
+        shutil.copy(tutorial.CHECKOUT / ".build/dist" / name, tmp_path)
+    tutorial.follow(shell, steps)
+
+
+def test_from_a_git_url(shell: Shell, tmp_path: Path) -> None:
+    clone = tmp_path / "clone"
+    tutorial.create_clone(clone)
+    steps = tutorial.read_steps()
+    steps[0] = re.sub(r'"\$dist"/\S+', f"git+file://{clone}", steps[0])
+    tutorial.follow(shell, steps)
