@@ -106,6 +106,10 @@ class KeyUnreadable(HostError):
     """The file or object at the key reference cannot be read as a private key. It is never overwritten."""
 
 
+class AlgorithmUnavailable(KeyUnreadable, MissingLibrary):
+    """The named machine's cryptography is too old for ML-DSA or ML-KEM. Other keys are not affected."""
+
+
 class HalvesDiffer(KeyUnreadable):
     """The public key stored with a private key, on a token or in a file, does not match it."""
 

@@ -10,6 +10,7 @@ keys are held, archived and written in that form. A key without its seed is refu
 from __future__ import annotations
 
 import hashlib
+import os
 import sys
 from functools import lru_cache
 
@@ -20,13 +21,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     is_post_quantum,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     FormatError,
     HalvesDiffer,
     KeyUnreadable,
-    MissingLibrary,
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
     import cryptography
@@ -41,12 +43,12 @@ _SEED_TAG = 0x80
 
 
 def require_library(name: str) -> None:
-    """Raise MissingLibrary if the named algorithm is post-quantum, and this machine cannot fully use its keys."""
+    """Raise AlgorithmUnavailable if the named algorithm is post-quantum, and this machine cannot fully use its keys."""
     if not is_post_quantum(name):
         return
     version = int(cryptography.__version__.split(".")[0])
     if version < MINIMUM_VERSION or not _is_implemented(BY_NAME[name]):
-        raise MissingLibrary(_explain_old_library(name))
+        raise AlgorithmUnavailable(_explain_old_library(name))
 
 
 def convert_to_seed_form(algorithm: Algorithm, private_key: bytes) -> bytes:
@@ -60,12 +62,13 @@ def derive_public_key(algorithm: Algorithm, private_key: bytes) -> bytes:
 
     Raises:
         FormatError: The key is malformed.
-        KeyUnreadable: The key has no seed, or the library is too old.
+        KeyUnreadable: The key has no seed.
+        AlgorithmUnavailable: The library is too old.
         HalvesDiffer: The seed and the expanded key are different keys.
     """
     seed, expanded = _split(algorithm, private_key)
     if not _is_implemented(algorithm):
-        raise KeyUnreadable(_explain_old_library(algorithm.name))
+        raise AlgorithmUnavailable(_explain_old_library(algorithm.name))
     try:
         key = algorithm.get_key_class("Private").from_seed_bytes(seed)
     except ValueError as error:
@@ -121,8 +124,10 @@ def _is_implemented(algorithm: Algorithm) -> bool:
 
 
 def _explain_old_library(name: str) -> str:
+    prepare = offer("run the playbook prepare with keyops_post_quantum: true", "run", playbook="prepare")
     return (
         f"{name} keys need cryptography {MINIMUM_VERSION} or later, built with OpenSSL 3.5 or later as on PyPI, but "
-        f"{sys.executable} has {cryptography.__version__}. On the controller, upgrade it with pip. For a host, run the "
-        "playbook prepare with keyops_post_quantum: true, and set ansible_python_interpreter as it says"
+        f"{sys.executable} on {os.uname().nodename} has {cryptography.__version__}. If that is a managed host, "
+        f"{prepare}, and set the ansible_python_interpreter that it names. If it is the controller, run pip install "
+        "--upgrade cryptography in Ansible's virtual environment"
     )

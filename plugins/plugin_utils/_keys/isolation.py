@@ -128,7 +128,7 @@ def run_isolated(
         attempts.append(result)
         if not result.get("failed"):
             continue
-        if "error_class" not in result or has_error_class(result, fatal):
+        if _is_fatal(result, fatal):
             return IsolatedResult(_combine(attempts, [result, *failures]), errors, is_fatal=True)
 
         blamed = _blame(result, batch, items)
@@ -150,6 +150,13 @@ def run_isolated(
             errors.update(dict.fromkeys([item["key"] for item in remaining], conflict))
             failures.append(together)
     return IsolatedResult(_combine(attempts, failures), errors)
+
+
+def _is_fatal(result: TaskResult, fatal: ErrorClasses) -> bool:
+    """Return whether a failure stops all keys. A library that lacks one algorithm still serves the others."""
+    if has_error_class(result, (_errors.AlgorithmUnavailable,)):
+        return False
+    return "error_class" not in result or has_error_class(result, fatal)
 
 
 def _blame(result: TaskResult, batch: Sequence[Item], all_items: Sequence[Item]) -> dict[str, ErrorRow]:

@@ -5,6 +5,7 @@
 keyops_disks: []
 keyops_tokens: []
 keyops_has_tokens: "{{ keyops_tokens | length > 0 }}"
+keyops_post_quantum: "{{ lookup('keyops.lifecycle.has_post_quantum_keys') }}"
 keyops_token_packages:
   - python3-venv
   - softhsm2

@@ -10,6 +10,8 @@ argument_specs:
       - On a host with tokens, it also installs C(keyops_token_packages) (SoftHSM2 by default), and creates a virtual environment
         with python-pkcs11, which Debian does not package. Set C(ansible_python_interpreter) of these hosts to the Python of that
         environment.
+      - On a host with post-quantum keys, it installs cryptography 50 or later in the same virtual environment, unless the host's
+        interpreter can already use them.
       - On a host with C(keyops_disks), it also installs cryptsetup.
       - The only facts that it gathers are the package manager and Python.
     options:
@@ -42,6 +44,13 @@ argument_specs:
       keyops_has_tokens:
         description: Whether the host has PKCS#11 tokens. The default is true if C(keyops_tokens) is not empty.
         type: bool
+      keyops_post_quantum:
+        description:
+          - Whether the host works with ML-DSA or ML-KEM keys. The default is true if an item of C(keyops_keys) has such an
+            C(algorithm).
+          - Set it for a host that only certifies, imports or recovers such keys, or whose CA has an ML-DSA key.
+        type: bool
+        version_added: 1.1.0
       keyops_token_packages:
         description:
           - Packages to install on a host with tokens, which are the tokens' own software and Python's module venv.
@@ -67,6 +76,7 @@ argument_specs:
           - Directory on the controller with wheels, for hosts without access to a package index. It is copied to the host, and
             pip uses no index.
           - "Fill it with C(pip download --only-binary :all: --no-deps --python-version 3.11 python-pkcs11)."
+          - For post-quantum keys, download C('cryptography>=50,<52') in the same way, but without C(--no-deps).
         type: path
       keyops_package_index:
         description: URL of the package index for pip on the hosts. The default is pip's own configuration.

@@ -8,18 +8,33 @@
     only_if_strict: true
   run_once: true
 
-- name: Prepare a host without tokens
+# If it can, no virtual environment is needed. That environment itself may not exist yet, and is probed later.
+- name: Check whether the modules' Python interpreter can generate post-quantum keys
+  ansible.builtin.command:
+    argv: ["{{ __keyops_module_python }}", -c, "{{ __keyops_post_quantum_probe }}"]
+  register: __keyops_module_probe
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when: keyops_post_quantum | bool and not __keyops_runs_in_environment | bool
+
+- name: Prepare a host that needs only packages
   ansible.builtin.include_tasks: packages.yml
   vars:
     __keyops_to_install: "{{ __keyops_libraries }}"
-  when: not keyops_has_tokens | bool
+  when: not __keyops_needs_environment | bool
 
 # This creates the Python environment in which the modules run on such a host, so it uses the system's Python.
-- name: Prepare a host with tokens
-  ansible.builtin.include_tasks: tokens.yml
+- name: Prepare a host that needs a virtual environment
+  ansible.builtin.include_tasks: environment.yml
   vars:
     ansible_python_interpreter: "{{ keyops_system_python }}"
-  when: keyops_has_tokens | bool
+  when: __keyops_needs_environment | bool
+
+- name: Name the interpreter for post-quantum keys
+  ansible.builtin.debug:
+    msg: "To use post-quantum keys on {{ inventory_hostname }}, set ansible_python_interpreter: {{ keyops_token_python }} for it in the inventory."
+  when: __keyops_needs_new_cryptography | bool and not __keyops_runs_in_environment | bool
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

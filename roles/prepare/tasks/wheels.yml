@@ -22,10 +22,16 @@
 
 - name: Install them into the virtual environment
   ansible.builtin.command:
-    argv: "{{ [keyops_token_python, '-m', 'pip', 'install', '--quiet'] + __keyops_source + keyops_token_libraries }}"
+    argv: "{{ [keyops_token_python, '-m', 'pip', 'install', '--quiet'] + __keyops_source + __keyops_pip_arguments }}"
   become: true
   changed_when: true
   vars:
     __keyops_source: >-
       {{ ['--no-index', '--find-links', __keyops_wheels_on_host] if keyops_wheels is defined
          else ['--index-url', keyops_package_index] if keyops_package_index is defined else [] }}
+
+- name: Report the installation that check mode has skipped
+  ansible.builtin.debug:
+    msg: "Would run pip install {{ __keyops_pip_arguments | join(' ') }}"
+  changed_when: true
+  when: ansible_check_mode

@@ -37,3 +37,22 @@ __keyops_wheels_on_host: "{{ __keyops_token_venv }}/wheels"
 __keyops_token_packages: >-
   {{ keyops_token_packages | reject('eq', 'python3-venv') | map('regex_replace', '^softhsm2$', 'softhsm') | list
      if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else keyops_token_packages }}
+__keyops_venv_packages: "{{ ['python3-venv'] if ansible_facts.pkg_mgr == 'apt' else [] }}"
+__keyops_environment_packages: "{{ __keyops_token_packages if keyops_has_tokens | bool else __keyops_venv_packages }}"
+
+# The interpreter that runs the modules. Until Ansible has discovered one, the system's is assumed.
+__keyops_module_python: >-
+  {{ ansible_facts.discovered_interpreter_python | default(keyops_system_python)
+     if ansible_python_interpreter | default('auto') is match('auto') else ansible_python_interpreter }}
+__keyops_runs_in_environment: "{{ __keyops_module_python | dirname == keyops_token_python | dirname }}"
+__keyops_needs_new_cryptography: "{{ keyops_post_quantum | bool and __keyops_module_probe.rc | default(1) != 0 }}"
+__keyops_needs_environment: "{{ keyops_has_tokens | bool or __keyops_needs_new_cryptography | bool }}"
+
+__keyops_post_quantum_library: cryptography>=50,<52
+# The modules can be imported even if the library's OpenSSL lacks the algorithms. The keys are discarded.
+__keyops_post_quantum_probe: |
+  import cryptography
+  from cryptography.hazmat.primitives.asymmetric import mldsa, mlkem
+  mldsa.MLDSA44PrivateKey.generate()
+  mlkem.MLKEM768PrivateKey.generate()
+  raise SystemExit(int(cryptography.__version__.split(".")[0]) < 50)

@@ -92,9 +92,10 @@ class Variables(Mapping):
             parts[0]._fail_with_undefined_error()
         return parts[0]
 
-    def _look_up(self, plugin: str, term: str, **options: object) -> object:
-        if plugin == "keyops.lifecycle.vault":
-            lookup = importlib.import_module(f"{PLUGINS}.lookup.vault").LookupModule(templar=_LookupTemplar(self))
+    def _look_up(self, plugin: str, term: str = "", **options: object) -> object:
+        if plugin in ("keyops.lifecycle.vault", "keyops.lifecycle.has_post_quantum_keys"):
+            name = plugin.removeprefix("keyops.lifecycle.")
+            lookup = importlib.import_module(f"{PLUGINS}.lookup.{name}").LookupModule(templar=_LookupTemplar(self))
             return lookup.run([term], self.unevaluated, **options)[0]
         lookups = {
             "config": lambda: {"DEFAULT_STRATEGY": "linear"}[term],

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Install what the modules and the tokens need
+- name: Install what the modules and the virtual environment need
   ansible.builtin.include_tasks: packages.yml
   vars:
-    __keyops_to_install: "{{ (__keyops_libraries + __keyops_token_packages) | unique }}"
+    __keyops_to_install: "{{ (__keyops_libraries + __keyops_environment_packages) | unique }}"
 
 - name: Create a virtual environment with access to the system's packages
   ansible.builtin.command:
@@ -21,7 +21,14 @@
   changed_when: false
   failed_when: false
   check_mode: false
+  when: keyops_has_tokens | bool
 
 - name: Install python-pkcs11
   ansible.builtin.include_tasks: wheels.yml
-  when: __keyops_pkcs11.rc | default(1) != 0
+  vars:
+    __keyops_pip_arguments: "{{ keyops_token_libraries }}"
+  when: keyops_has_tokens | bool and __keyops_pkcs11.rc | default(1) != 0
+
+- name: Install cryptography for post-quantum keys
+  ansible.builtin.include_tasks: post_quantum.yml
+  when: keyops_post_quantum | bool

@@ -1,0 +1,33 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Check whether the virtual environment can generate post-quantum keys
+  ansible.builtin.command:
+    argv: ["{{ keyops_token_python }}", -c, "{{ __keyops_post_quantum_probe }}"]
+  register: __keyops_environment_probe
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Upgrade cryptography
+  when: __keyops_environment_probe.rc | default(1) != 0
+  block:
+    # A wheel has its own OpenSSL. The distribution's build may have the right version, and yet lack the algorithms.
+    - name: Install cryptography from a wheel
+      ansible.builtin.include_tasks: wheels.yml
+      vars:
+        __keyops_pip_arguments: [--force-reinstall, --only-binary, cryptography, "{{ __keyops_post_quantum_library }}"]
+
+    - name: Verify that it can generate post-quantum keys
+      ansible.builtin.command:
+        argv: ["{{ keyops_token_python }}", -c, "{{ __keyops_post_quantum_probe }}"]
+      changed_when: false
+  rescue:
+    - name: Explain the failure
+      ansible.builtin.fail:
+        msg: >-
+          Post-quantum keys need {{ __keyops_post_quantum_library }} in {{ __keyops_token_venv }}:
+          {{ ansible_failed_result.stderr_lines | default([]) | last | default(ansible_failed_result.msg) }}.
+          Set keyops_package_index to an index with PyPI's wheels, or keyops_wheels to a directory with those of
+          cryptography and its dependencies. To continue without them, set keyops_post_quantum to false.
