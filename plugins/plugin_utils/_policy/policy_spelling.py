@@ -136,8 +136,9 @@ def _read_algorithm(text: str) -> str:
     """Return an algorithm's standard name, with its ``+`` if it has one."""
     name = text.strip().removesuffix("+")
     suffix = text.strip().removeprefix(name)
-    # A policy may also name algorithms that no option offers, such as rsa-1024 and ml-kem-768.
+    # A policy may also name algorithms that no option offers, such as rsa-1024 and ml-kem-512.
     dashed = re.sub(r"[\s_]+", "-", name.strip().lower())
+    dashed = re.sub(r"^ml(?=kem|dsa)", "ml-", dashed)
     dashed = re.sub(r"^(rsa|ml-kem|ml-dsa)(?=[0-9])", r"\1-", dashed)
     return f"{_read_as_option('algorithm', dashed, choices=ALGORITHMS)}{suffix}"
 

@@ -51,6 +51,7 @@ _OK = {
     "ok-null": ("rules that are lifted", {"extends": "default", **_transport(archive=None, minimum_threshold=None)}),
     "ok-no-algorithm": ("a usage that no key may have", _transport(algorithms=[])),
     "ok-all-usages": ("rules for every key", {"all_usages": {"archive": "never", "algorithms": ["ed25519", "x25519"]}}),
+    "ok-post-quantum": ("no CNSA 1.0", {"extends": "cnsa-2.0", **_transport(algorithms=["ml-kem-1024"])}),
     "ok-whole-number": ("2.0 is an integer in JSON Schema", _transport(minimum_threshold=2.0)),
     "ok-export": ("keys for smart cards", {"usages": {"authentication": {"export": "token"}}}),
 }
@@ -71,6 +72,7 @@ _TRANSPORT = {
     "source-of-rule-empty": ("an empty source", {"archive": {"value": "never", "source": ""}}, "archive.source"),
     "algorithm-unknown": ("no algorithm", {"algorithms": ["rsa-3072", "aes-256"]}, "algorithms[1]"),
     "algorithm-cannot-transport": ("EC", {"algorithms": ["ec-p256"]}, "algorithms[0]"),
+    "algorithm-ml-dsa-cannot-transport": ("ML-DSA", {"algorithms": ["ml-dsa-87"]}, "algorithms[0]"),
     "algorithm-twice": ("the same one twice", {"algorithms": ["rsa-3072", "rsa-3072"]}, "algorithms[1]"),
     "algorithm-line-break": ("two lines", {"algorithms": ["rsa-3072\nrsa-4096"]}, "algorithms[0]"),
     "algorithm-cited-unknown": ("cited", {"algorithms": {"value": ["rsa"]}}, "algorithms.value[0]"),
