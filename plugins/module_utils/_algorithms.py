@@ -134,11 +134,12 @@ _RFC8410_TYPES = (
     ),
     Algorithm("x448", "1.3.101.111", _AGREEMENT, "X448", challenge=XDH),
 )
+_build_ml_dsa = partial(Algorithm, signature_scheme=MLDSA, signs_possession_statements=True, module="mldsa")
 #: ML-DSA (FIPS 204, RFC 9881) and ML-KEM (FIPS 203, RFC 9935). Older releases of cryptography lack their modules.
 _POST_QUANTUM_TYPES = (
-    Algorithm("ml-dsa-44", "2.16.840.1.101.3.4.3.17", SIGNING, "MLDSA44", signature_scheme=MLDSA, module="mldsa"),
-    Algorithm("ml-dsa-65", "2.16.840.1.101.3.4.3.18", SIGNING, "MLDSA65", signature_scheme=MLDSA, module="mldsa"),
-    Algorithm("ml-dsa-87", "2.16.840.1.101.3.4.3.19", SIGNING, "MLDSA87", signature_scheme=MLDSA, module="mldsa"),
+    _build_ml_dsa("ml-dsa-44", "2.16.840.1.101.3.4.3.17", SIGNING, "MLDSA44"),
+    _build_ml_dsa("ml-dsa-65", "2.16.840.1.101.3.4.3.18", SIGNING, "MLDSA65"),
+    _build_ml_dsa("ml-dsa-87", "2.16.840.1.101.3.4.3.19", SIGNING, "MLDSA87"),
     Algorithm("ml-kem-768", "2.16.840.1.101.3.4.4.2", _TRANSPORT, "MLKEM768", challenge=KEM, module="mlkem"),
     Algorithm("ml-kem-1024", "2.16.840.1.101.3.4.4.3", _TRANSPORT, "MLKEM1024", challenge=KEM, module="mlkem"),
 )

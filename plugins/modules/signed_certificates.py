@@ -55,6 +55,15 @@ options:
     choices: [fail, skip]
     default: fail
     version_added: 1.0.0
+  possession_verified:
+    description:
+      - States that each ML-KEM, X25519 and X448 key in O(requests) has answered a challenge. These keys cannot sign, so
+        their CSRs prove nothing, and are refused without this option. It has no effect on other keys.
+      - Set it only for the CSRs that M(keyops.lifecycle.key_certificate) has returned in C(waiting) for the issuer
+        C(authority). That module has challenged their keys.
+    type: bool
+    default: false
+    version_added: 1.1.0
   vault:
     version_added: 1.1.0
 extends_documentation_fragment:
@@ -127,7 +136,7 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-ARGUMENT_SPEC = {**_options.SIGNING_CA, **_options.VAULT}
+ARGUMENT_SPEC = {**_options.SIGNING_CA, **_options.VAULT, "possession_verified": {"type": "bool", "default": False}}
 
 
 def main() -> None:

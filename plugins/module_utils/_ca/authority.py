@@ -19,10 +19,12 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_paths, name_constraints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
+    MissingLibrary,
     OptionError,
     record_missing_library,
 )
@@ -34,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_signing,
     identity,
     pem,
+    post_quantum,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import UrlOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -47,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.serialization import Encoding
     from cryptography.x509.oid import AuthorityInformationAccessOID
 except ImportError as error:
     record_missing_library(error)
@@ -70,6 +74,7 @@ class CertificateAuthority:
 
         Raises:
             OptionError: A certificate is not a CA certificate, or is not part of the CA's chain.
+            MissingLibrary: The library is too old for the CA's ML-DSA key.
         """
         for oid in extensions:
             additional_extensions.check_oid(oid)
@@ -81,8 +86,10 @@ class CertificateAuthority:
         #: The certificates of these paths, beginning with one of the CA itself.
         self.chain = tuple(dict.fromkeys(itertools.chain.from_iterable(self._paths)))
         try:
+            public_key = identity.public_key_of_certificate(self.chain[0].public_bytes(Encoding.DER))
+            post_quantum.require_library(identity.read_algorithm_name(public_key))
             self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
-        except (ValueError, UnsupportedAlgorithm) as error:
+        except (FormatError, ValueError, UnsupportedAlgorithm) as error:
             raise OptionError("certificate: its public key is damaged or unsupported; use another CA") from error
 
         self.not_before = _find_start(self.chain)
@@ -152,17 +159,22 @@ class CertificateAuthority:
         return certificate_signature.is_signed_by(certificate, ca_certificate.public_key())
 
     def prepare_certificate(
-        self, csr_pem: str, days: int, url_extensions: Sequence[x509.ExtensionType] = ()
+        self,
+        csr_pem: str,
+        days: int,
+        url_extensions: Sequence[x509.ExtensionType] = (),
+        possession_verified: bool = False,
     ) -> tuple[str, x509.CertificateBuilder]:
         """Validate a CSR, and return its key ID and the unsigned certificate, valid for at most ``days`` days.
 
         Args:
             url_extensions: The CRL distribution points and authority information access extensions to add.
+            possession_verified: Whether the caller has challenged the key, if it is of a type that cannot sign.
 
         Raises:
             IssuerRefused: The CSR is invalid, or exceeds the CA's limits.
         """
-        csr, content = _parse_csr(csr_pem, self._allowed_extensions)
+        csr, content = _parse_csr(csr_pem, self._allowed_extensions, possession_verified)
         self._check_constraints(csr, content)
 
         not_before, not_after = compute_validity(days, self)
@@ -319,7 +331,7 @@ def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
 
 
 def _parse_csr(
-    csr_pem: str, allowed_extensions: Sequence[str]
+    csr_pem: str, allowed_extensions: Sequence[str], possession_verified: bool
 ) -> tuple[x509.CertificateSigningRequest, csr_profiles.Content]:
     """Parse a PEM CSR, and return it together with a summary of its key ID and requested contents.
 
@@ -328,6 +340,8 @@ def _parse_csr(
     """
     try:
         csr = x509.load_der_x509_csr(pem.read_single_block(csr_pem, pem.CSR))
+        algorithm = csr_profiles.read_algorithm_name(csr)
+        post_quantum.require_library(algorithm)
         content = csr_profiles.extract_content(csr)
         verified = csr_profiles.is_valid(csr)
         unknown = []
@@ -335,6 +349,8 @@ def _parse_csr(
             oid = extension.oid.dotted_string
             if type(extension.value).__name__ not in _KNOWN_EXTENSIONS and oid not in allowed_extensions:
                 unknown.append(oid)
+    except MissingLibrary as error:  # the other CSRs are not affected
+        raise IssuerRefused(f"on the CA's host, {error}") from error
     except UnsupportedAlgorithm as error:
         raise IssuerRefused(
             "the library cryptography on the CA's host cannot verify the CSR's algorithm, so there is no proof of "
@@ -343,10 +359,11 @@ def _parse_csr(
     except (FormatError, ValueError, TypeError, x509.UnsupportedGeneralNameType) as error:
         raise IssuerRefused("it is not a valid PEM CSR; create one with the module csr") from error
 
-    if not verified:
+    if _algorithms.cannot_sign(algorithm):
+        _check_csr_without_signature(content, algorithm, possession_verified)
+    elif not verified:
         raise IssuerRefused(
-            "the CSR is not signed by its key, so there is no proof of possession; create it with the module csr, "
-            "and use another issuer for keys that cannot sign (X25519, X448)"
+            "the CSR is not signed by its key, so there is no proof of possession; create it with the module csr"
         )
     if unknown:
         raise IssuerRefused(f"it requests the extension {unknown[0]}, which is not listed in extensions")
@@ -365,6 +382,21 @@ def _parse_csr(
             "it requests certificate signing but is not a CSR for a CA; create it with certificate_authority: true"
         )
     return csr, content
+
+
+def _check_csr_without_signature(content: csr_profiles.Content, algorithm: str, possession_verified: bool) -> None:
+    """Raise IssuerRefused unless a key that cannot sign has been challenged, and requests only its type's usage."""
+    if not possession_verified:
+        raise IssuerRefused(
+            f"a key of the type {algorithm} cannot sign its CSR, so there is no proof of possession; use the role "
+            "certify or the module key_certificate with the issuer authority, which challenge the key on its host"
+        )
+    (usage,) = _algorithms.get_usages(algorithm)
+    bits = usages.list_key_usage_bits(usage, algorithm)
+    if content.key_usage != bits or content.certificate_authority:
+        raise IssuerRefused(
+            f"a key of the type {algorithm} is certified only for {', '.join(bits)}; create the CSR with the module csr"
+        )
 
 
 def _get_extension(signed: Any, extension_class: type) -> Any:

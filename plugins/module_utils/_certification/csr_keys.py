@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_content,
     read_private_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem
@@ -74,14 +74,12 @@ def _build_content_from_options(item: KeyItem, key: Any, usage: str) -> csr_prof
 
 
 def read_possession_statement(item: KeyItem, key: Any, tokens: Any) -> Any:
-    """Return the statement of possession (RFC 9883) for the CSR of a key that cannot sign, or None for other keys."""
+    """Return the statement of possession (RFC 9883) that the option ``possession`` asks for, or None."""
     options = item.get("possession")
-    if not _algorithms.can_only_agree(key.facts.algorithm):
-        if options is not None:
-            raise OptionError("possession: this key can sign its own CSR; omit the option")
-        return None
     if options is None:
-        raise AssertionError("usage_of has refused this key")
+        return None
+    if not _algorithms.cannot_sign(key.facts.algorithm):
+        raise OptionError("possession: this key can sign its own CSR; omit the option")
     # Not at the top: other keys do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import possession_statement
 
@@ -114,17 +112,20 @@ def determine_usage(item: KeyItem, key: Any) -> str:
     usage = bound or declared or _algorithms.find_only_usage(key.facts.algorithm)
     if usage is None:
         raise OptionError("usage: is missing, and the key states none; say what the key is for")
-    _check_key_suits_csr(usage, key.facts.algorithm, item.get("possession") is not None)
+    _check_key_suits_csr(usage, key, item.get("possession") is not None)
     return usage
 
 
-def _check_key_suits_csr(usage: str, algorithm: str, has_possession: bool) -> None:
-    """Raise an error if a key's algorithm does not suit its purpose (``usage``), is too weak, or cannot sign a CSR.
+def _check_key_suits_csr(usage: str, key: Any, has_possession: bool) -> None:
+    """Raise an error if a key's algorithm does not suit its purpose (``usage``), is too weak, or cannot get a CSR.
 
-    The last is allowed with ``has_possession``, which means that another key signs the CSR (RFC 9883).
+    A key file that cannot sign gets an unsigned CSR, and answers the challenge of key_certificate. That module opens no
+    token, so such a key on a token needs ``has_possession``: another key signs the CSR (RFC 9883).
     """
+    algorithm = key.facts.algorithm
+    post_quantum.require_library(algorithm)
     _algorithms.check_usage(usage, algorithm)
-    if _algorithms.can_only_agree(algorithm) and not has_possession:
+    if _algorithms.cannot_sign(algorithm) and not (has_possession or isinstance(key, PrivateKey)):
         raise AlgorithmError(
             f"a key of the type {algorithm} cannot sign, and so cannot sign a CSR. Name another key of the same owner "
             "in possession, or have the certificate issued from its public key alone, which private_key_info returns "

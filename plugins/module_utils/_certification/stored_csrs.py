@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_agree
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import read_algorithm_name
@@ -36,7 +36,7 @@ def check_csr_options(request: RequestOptions, usage: str, algorithm: str) -> No
     """
     if usage not in NONSIGNING:
         raise OptionError(f"request: a key of the usage {usage} can sign a CSR at any time: use csr")
-    if can_only_agree(algorithm):
+    if cannot_sign(algorithm):
         raise OptionError(
             f"request: a key of the type {algorithm} cannot sign a CSR; have its certificate issued from its public key"
         )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ErrorRow,
     PolicyOptions,
@@ -156,6 +157,23 @@ class ChallengeRequest(TypedDict):
     challenges: dict[str, str]
 
 
+class ProofRequest(TypedDict):
+    """A possession challenge for a key that cannot sign its CSR."""
+
+    #: The item's option ``certificate``.
+    path: str
+    #: The ID of the key in the CSR.
+    key_id: str
+    challenge: Challenge
+
+
+class ProofRow(TypedDict):
+    """The answer to a possession challenge, or else why there is none. The other member is empty."""
+
+    answer: str
+    problem: str
+
+
 class CertificateSummary(TypedDict):
     """The facts of a certificate in results and diffs; all are None without one."""
 
@@ -191,6 +209,7 @@ class WaitingRow(Row):
 
 
 INSPECT: Step[None, None, InspectionRow] = Step("look")
+PROVE: Step[list[ProofRequest], None, ProofRow] = Step("prove")
 WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write")
 PUBLISH: Step[ChallengeRequest, None, None] = Step("publish")
 WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw")

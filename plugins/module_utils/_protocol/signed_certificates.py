@@ -27,6 +27,7 @@ class Options(CaOptions, UrlOptions):
     days: int
     extensions: list[str]
     on_refusal: str
+    possession_verified: bool
 
 
 #: The relay from the host is ``NOTES_NEEDED`` or None.

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -301,11 +302,13 @@ def _sign_csr(plan: _CsrPlan) -> bytes:
     content = plan.content
     facts = plan.key.facts
     key = key_file.validate_and_load(plan.key)
-    if not content.challenge_password:
+    if not (content.challenge_password or cannot_sign(facts.algorithm)):
         return csr_profiles.write(content, key)
-    # cryptography has no public way to choose the string type of an attribute. Not at the top: few CSRs have one.
+    # cryptography can neither omit the signature nor choose an attribute's string type. Not at the top: both are rare.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import external_csr, possession_statement
 
+    if cannot_sign(facts.algorithm):
+        return external_csr.write_unsigned(content, facts.public_key)
     signer = possession_statement.build_signer(key)
     return external_csr.write(
         content, facts.public_key, facts.algorithm, lambda info: signer.sign(info, content.signature_hash)

@@ -11,6 +11,8 @@ Step ``write``: a file is replaced atomically, and only if it is unchanged since
 backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
 those that cannot be written (uninstalled_certificates.py).
 
+Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_keys/possession.py).
+
 Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
 
@@ -41,9 +43,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     path_in_errors,
+    read_content,
     read_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
@@ -63,7 +67,9 @@ class _Installation:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Inspect the CSRs and certificates, install certificates, or publish or withdraw ACME challenges."""
+    """Inspect the CSRs and certificates, install certificates, or handle possession and ACME challenges."""
+    if task.step == protocol.PROVE.name:
+        return FlowResult(False, _prove_possession(task))
     if task.step in (protocol.PUBLISH.name, protocol.WITHDRAW.name):
         _update_challenges(task)
         return FlowResult(False, [])
@@ -102,6 +108,25 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 def _describe_error(error: KeyopsError) -> ErrorRow:
     return {"class": type(error).__name__, "message": str(error)}
+
+
+def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRow]:
+    """Answer each of the controller's challenges with the key file of its item."""
+    # Not at the top: most keys sign their CSRs.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+
+    items_by_path = {item["certificate"]: item for item in task.params["keys"]}
+    rows: list[protocol.ProofRow] = []
+    for request in task.read_relay(protocol.PROVE):
+        item = items_by_path[request["path"]]
+        try:
+            path = reference.parse_path(item["key"] or "").path
+            key = key_file.validate_and_load(key_bundles.load(read_content(path), item["passphrase"]))
+            answer = possession.answer_challenge(key, request["key_id"], request["challenge"])
+            rows.append({"answer": answer, "problem": ""})
+        except KeyopsError as error:
+            rows.append({"answer": "", "problem": str(error)})
+    return rows
 
 
 def _update_challenges(task: HostTask[protocol.Options]) -> None:

@@ -136,11 +136,12 @@ def _prepare_certificates(
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
     url_extensions = build_url_extensions(params)
+    possession_verified = params.get("possession_verified", False)
     builders = {}
     errors = {}
     for index, csr_pem in enumerate(params["requests"]):
         try:
-            key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions)
+            key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions, possession_verified)
             compromise_time = revocations.find_compromise_time(key_id)
             if compromise_time is not None:
                 remedy = offer("replace the key", "replace_key", key_id=key_id)

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
     ContentFacts,
     ContentOptions,
@@ -67,7 +67,7 @@ class Content:
         purposes: The extended key usages as dotted OIDs.
         certificate_authority: Whether basicConstraints has CA:TRUE.
         extensions: The OID and critical flag of every extension.
-        signature_hash: The name of the hash, or None for Ed25519 and Ed448.
+        signature_hash: The name of the hash, or None for EdDSA and ML-DSA.
         other_extensions: All other extensions with their values, sorted.
         challenge_password: A secret, which ``describe`` omits.
     """
@@ -152,7 +152,7 @@ def build_desired_content(
         key_id=key_id,
         subject=subject,
         alt_names=alt_names,
-        key_usage=usages.list_key_usage_bits(usage),
+        key_usage=usages.list_key_usage_bits(usage, algorithm),
         purposes=purposes,
         certificate_authority=item["certificate_authority"],
         extensions=frozenset(extensions),
@@ -270,7 +270,20 @@ def read(data: bytes) -> Content | None:
 
 def is_valid(csr: x509.CertificateSigningRequest) -> bool:
     """Return whether a CSR is signed by its key, or is a valid unsigned CSR (id-alg-noSignature) for encryption."""
-    return unsigned_csr.is_unsigned(csr) or csr.is_signature_valid
+    if unsigned_csr.is_unsigned(csr):
+        return True
+    return not _algorithms.cannot_sign(read_algorithm_name(csr)) and csr.is_signature_valid
+
+
+def read_public_key(csr: x509.CertificateSigningRequest) -> bytes:
+    """Return a CSR's DER SubjectPublicKeyInfo, even if the library does not know its type."""
+    info = der.read_sequence(csr.public_bytes(serialization.Encoding.DER))[0]
+    return info.children()[2].whole
+
+
+def read_algorithm_name(csr: x509.CertificateSigningRequest) -> str:
+    """Return the algorithm of a CSR's key, such as ``ml-kem-768``, or raise FormatError."""
+    return identity.read_algorithm_name(read_public_key(csr))
 
 
 def extract_content(csr: x509.CertificateSigningRequest) -> Content:
@@ -311,14 +324,12 @@ def extract_content(csr: x509.CertificateSigningRequest) -> Content:
 
 
 def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
-    """Return the name of a CSR's signature hash, or None for Ed25519 and Ed448.
+    """Return the name of a CSR's signature hash, or None for EdDSA and ML-DSA.
 
     An unsigned CSR (id-alg-noSignature) gets its key type's default hash, so that it compares equal to a signed one.
     """
     if unsigned_csr.is_unsigned(csr):
-        key_format = serialization.PublicFormat.SubjectPublicKeyInfo
-        public_key = csr.public_key().public_bytes(serialization.Encoding.DER, key_format)
-        return _algorithms.choose_signature_hash(identity.read_algorithm_name(public_key))
+        return _algorithms.choose_signature_hash(read_algorithm_name(csr))
     return csr.signature_hash_algorithm.name if csr.signature_hash_algorithm else None
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, ML_DSA
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
@@ -87,5 +88,7 @@ def build_template(content: csr_profiles.Content) -> list[der.Element]:
 
 def encode_signature_algorithm(algorithm: str, hash_name: str | None) -> bytes:
     """Return the DER AlgorithmIdentifier of a signature with this key algorithm and hash."""
+    if algorithm in ML_DSA.values():  # the key's own OID, without parameters (RFC 9881)
+        return der.write(der.SEQUENCE, der.oid(BY_NAME[algorithm].oid))
     key_type = algorithm.split("-", 1)[0]
     return bytes.fromhex(_ALGORITHMS[key_type, hash_name])

@@ -3,7 +3,7 @@
 
 """CSRs for keys that cannot sign, signed by another key of the same owner (RFC 9883).
 
-X25519 and X448 keys support only key agreement. The owner states possession of such a key with a signing key that is
+X25519, X448 and ML-KEM keys have no signatures. The owner states possession of such a key with a signing key that is
 already certified. The CSR names that certificate in the attribute ``statementOfPossession``, and the CA decides whether
 to trust the statement. Both keys have the same owner, so the CSR must have the certificate's subject.
 """
@@ -43,7 +43,7 @@ class Signer:
 
     Attributes:
         public_key: A public key object of cryptography.
-        sign: Signs a message with the named hash (None for Ed25519), and returns the signature encoded as in a CSR.
+        sign: Signs a message with the named hash, if any, and returns the signature encoded as in a CSR.
     """
 
     public_key: Any = dataclasses.field(repr=False)
@@ -65,7 +65,7 @@ class Statement:
 
     @property
     def hash_name(self) -> str | None:
-        """The name of the signature's hash, or None for Ed25519."""
+        """The name of the signature's hash, or None for Ed25519 and ML-DSA."""
         return _algorithms.choose_signature_hash(self.algorithm)
 
     def adapt_content(self, content: csr_profiles.Content) -> csr_profiles.Content:
@@ -174,7 +174,9 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
         raise OptionError(f"certificate: it is not a valid PEM certificate: {error}") from error
     algorithm = _algorithms.find_by_key(signer.public_key, "Public")
     if algorithm is None or not algorithm.signs_possession_statements:
-        raise OptionError("key: this type of key cannot sign statements; use RSA, P-256, P-384, P-521 or Ed25519")
+        raise OptionError(
+            "key: this type of key cannot sign statements; use RSA, P-256, P-384, P-521, Ed25519 or ML-DSA"
+        )
     public_key = _encode_public_key(signer.public_key)
     der_certificate = certificate.public_bytes(serialization.Encoding.DER)
     if public_key != identity.canonicalize(identity.public_key_of_certificate(der_certificate)):

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Unsigned CSRs for smart card keys that can only decrypt: id-alg-noSignature (RFC 5272, appendix C.1).
+"""Unsigned CSRs for keys that cannot sign, by type or on a smart card: id-alg-noSignature (RFC 5272, appendix C.1).
 
 A hash of the CSR replaces the signature, and proves nothing. Only a CSR for encryption may have this form, because a
 certificate for another person's key does not let an attacker decrypt anything.

@@ -92,8 +92,10 @@ TLS_EXCHANGE_BITS = frozenset({"keyEncipherment", "keyAgreement"})
 NONSIGNING_BITS = frozenset({"keyEncipherment", "dataEncipherment", "keyAgreement", "encipherOnly", "decipherOnly"})
 
 
-def list_key_usage_bits(usage: str) -> tuple[str, ...]:
+def list_key_usage_bits(usage: str, algorithm: str = "") -> tuple[str, ...]:
     """Return the names of the keyUsage bits that a CSR requests for this usage, in bit order."""
+    if _algorithms.is_kem(algorithm):
+        return ("keyEncipherment",)  # RFC 9935 allows no other
     return tuple(bit for bit in KEY_USAGE_BITS if bit in USAGE_BITS[usage])
 
 

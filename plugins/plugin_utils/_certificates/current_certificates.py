@@ -11,6 +11,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -21,16 +22,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
     ContentOptions,
     SignerRequestOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, unsigned_csr, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, server_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
 
 try:
     from cryptography import x509
@@ -42,20 +44,22 @@ except ImportError as error:
 
 @dataclass(frozen=True)
 class PredictedKey:
-    """In check mode, the key of a CSR that a real run would have written. Nothing is known about a new key."""
+    """In check mode, the key of a CSR that a real run would have written. A new key has no ID yet."""
 
     key_id: str | None = None
     algorithm: str | None = None
     usage: str | None = None
+    has_statement: bool = False
 
 
 @dataclass(frozen=True)
 class HostCsr:
-    """A host's CSR, and the usage of its key."""
+    """A host's CSR, and the usage and type of its key."""
 
     pem: str = field(repr=False)
     content: csr_profiles.Content
     usage: str
+    key: SubjectKey
 
     @property
     def digest(self) -> str:
@@ -95,14 +99,16 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
             return None
         raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
 
-    content, algorithm = _parse_csr(csr_pem, item["path"])
+    content, key = _parse_csr(csr_pem, item["path"])
     usage = item["usage"] or classify_bits(frozenset(content.key_usage))
     if usage == CONFLICT:
         raise OptionError("usage: is required, because the CSR does not state a usage")
     if not (item["subject"] or item["subject_alt_name"]):
-        return HostCsr(csr_pem, content, usage)
+        return HostCsr(csr_pem, content, usage, key)
 
-    expected = csr_profiles.build_desired_content(_add_unset_challenge_password(item), usage, content.key_id, algorithm)
+    expected = csr_profiles.build_desired_content(
+        _add_unset_challenge_password(item), usage, content.key_id, key.algorithm
+    )
     comparable = expected
     if not content.alt_names:
         comparable = csr_profiles.omit_derived_emails(expected, item)
@@ -113,12 +119,12 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
         if actual == expected_facts[name]:
             continue
         if check_mode and presume_requests:
-            return HostCsr(csr_pem, expected, usage)
+            return HostCsr(csr_pem, expected, usage, key)
         raise OptionError(
             f"{name}: the CSR at {item['path']} has {actual!r}, but the task "
             f"specifies {expected_facts[name]!r}; create the CSR again with csr"
         )
-    return HostCsr(csr_pem, content, usage)
+    return HostCsr(csr_pem, content, usage, key)
 
 
 def predict_csr(item: KeyItem, key: PredictedKey) -> HostCsr | None:
@@ -128,20 +134,22 @@ def predict_csr(item: KeyItem, key: PredictedKey) -> HostCsr | None:
     if not (key.key_id and key.algorithm and usage and has_names):
         return None
     content = csr_profiles.build_desired_content(_add_unset_challenge_password(item), usage, key.key_id, key.algorithm)
-    return HostCsr("", content, usage)
+    return HostCsr("", content, usage, SubjectKey(key.algorithm, key.has_statement))
 
 
-def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:
-    """Return what a PEM CSR requests (subject and extensions), and the name of its key's algorithm.
+def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, SubjectKey]:
+    """Return what a PEM CSR requests (subject and extensions), and the type of its key.
 
     If it is unreadable, raise OptionError, naming ``path``, its file.
     """
     try:
         csr = x509.load_pem_x509_csr(pem.encode())
-        content = csr_profiles.extract_content(csr)
         der = csr.public_bytes(serialization.Encoding.DER)
         public_key = certificate_parts.read(der, tolerant=False).public_key
-        return content, identity.read_algorithm_name(public_key)
+        algorithm = identity.read_algorithm_name(public_key)
+        post_quantum.require_library(algorithm)
+        has_statement = cannot_sign(algorithm) and not unsigned_csr.is_unsigned(csr)
+        return csr_profiles.extract_content(csr), SubjectKey(algorithm, has_statement)
     except (
         FormatError,
         ValueError,

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
+    SubjectKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult, build_error_row
 
@@ -46,10 +47,15 @@ def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[Key
         if not item["issuer"] or item["key"] not in generated:
             continue
         issuers.validate_issuer(item["issuer"], str(item["key"]))
-        # An ACME account key that the same pass generates cannot be checked before it.
-        if generated.isdisjoint(registry.load(item["issuer"]).list_own_keys()):
-            candidates.append(item)
-    return candidates
+        candidates.append(item)
+
+    # An ACME account key that the same pass generates cannot be checked before it. The type of a key always can.
+    unsupported = find_unsupported_keys(candidates, items)
+    checkable = []
+    for item in candidates:
+        if item["key"] in unsupported or generated.isdisjoint(registry.load(item["issuer"]).list_own_keys()):
+            checkable.append(item)
+    return checkable
 
 
 def find_issuer_errors(
@@ -74,6 +80,21 @@ def find_issuer_errors(
             checked.append((issuer, item["usage"], error))
         if error:
             errors[str(item["key"])] = error
+    return errors
+
+
+def find_unsupported_keys(candidates: Sequence[KeyItem], items: ItemsByModule) -> dict[str, ErrorRow]:
+    """Return, by key reference, why a candidate's issuer cannot certify the key that ``items`` would generate."""
+    algorithms = {item["key"]: item["algorithm"] for item in items["private_key"]}
+    with_statement = {item["key"] for item in items["csr"] if item.get("possession")}
+    errors = {}
+    for item in candidates:
+        key = str(item["key"])
+        subject_key = SubjectKey(algorithms.get(key) or "", key in with_statement)
+        try:
+            registry.load(item["issuer"]).check_subject_key(subject_key)
+        except KeyopsError as error:
+            errors[key] = build_error_row(error)
     return errors
 
 

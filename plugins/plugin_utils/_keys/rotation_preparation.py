@@ -110,6 +110,7 @@ def check_before_spending(
                 orders.append(item)
                 owners[item["key"]] = key
     errors = first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True)
+    errors.update(first_certificates.find_unsupported_keys(orders, _concatenate(list(lists.values()))))
     state.fail_all(errors, owners)
 
     _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)

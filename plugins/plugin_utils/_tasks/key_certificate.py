@@ -10,6 +10,7 @@
    a warning if a certificate from another tool differs from the CSR, or if the issuer has changed.
 3. Nothing is ordered that the host has kept from an earlier order, or could not store, or from an unusable issuer.
 4. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
+   Before either, a key that cannot sign its CSR must answer a challenge (subject_keys.py).
 5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
    files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
    certificate (shared_certificates.py).
@@ -58,6 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     issuers,
     issuing,
     observed_keys,
+    subject_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
@@ -132,6 +134,7 @@ def run(
                 warnings += issuer.predict_warnings(task.playbook_dir)
     if not task.check_mode:
         context = IssuerContext(task.vault, task.playbook_dir, task.call, warnings)
+        plans = subject_keys.verify_possession(plans, task.call)
         plans = _call_issuers(plans, context)  # 4
 
     plans = [certificate_plans.validate_new_certificate(plan, task.policy) for plan in plans]  # 5
@@ -201,6 +204,7 @@ def _plan_item(
             item, inspection, task.check_mode, task.params["presume_requests"], predicted
         )
         plan = _reuse_earlier_order(task, plan)
+        subject_keys.check_supported(plan, predicted)
         if not task.check_mode:
             certificate_plans.require_certificate_source(plan)
         warnings = _check_foreign_certificate(task, plan, predicted)

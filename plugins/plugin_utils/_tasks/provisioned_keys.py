@@ -198,6 +198,7 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
     candidates = first_certificates.list_candidates(items, expected.in_task)
     issuer_errors = first_certificates.find_issuer_errors(candidates, task.policy, task.playbook_dir, decrypt=False)
+    issuer_errors.update(first_certificates.find_unsupported_keys(candidates, items))
     staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
     host.next_request["new_keys"] = first_certificates.build_checks(candidates, {*issuer_errors, *staged_paths})
     try:
@@ -356,13 +357,15 @@ def _predict_keys_of_csrs(host: HostPass, requested: TaskResult, new_keys: Colle
     """Return, by the path of each CSR that a real run would write, its key."""
     # A CSR that only gets another mode or owner is returned in its row.
     rewritten = {row["key"]: row for row in requested.get("results", ()) if row["changed"] and not row["request"]}
+    algorithms = {item["key"]: item["algorithm"] for item in host.items["private_key"]}
     keys = {}
     for item in host.items["csr"]:
+        has_statement = bool(item.get("possession"))
         if item["key"] in new_keys:
-            keys[item["path"]] = PredictedKey()
+            keys[item["path"]] = PredictedKey(algorithm=algorithms.get(item["key"]), has_statement=has_statement)
         elif item["key"] in rewritten:
             row = rewritten[item["key"]]
-            keys[item["path"]] = PredictedKey(row["key_id"], row["algorithm"], row["usage"])
+            keys[item["path"]] = PredictedKey(row["key_id"], row["algorithm"], row["usage"], has_statement)
     return keys
 
 

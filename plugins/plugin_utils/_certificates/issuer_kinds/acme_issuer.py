@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA, NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_order
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     Issuer,
     IssuerContext,
+    SubjectKey,
 )
 
 _ACME_ALGORITHMS = ("rsa-", "ec-p256", "ec-p384", "ec-p521")
@@ -64,6 +65,11 @@ class AcmeIssuer(Issuer):
 
         with acme_account.open_account(acme):
             pass  # opening the account validates it, without contacting the server
+
+    def explain_unsupported_key(self, key: SubjectKey) -> str:
+        if key.algorithm in ML_DSA.values():
+            return "ML-DSA is not supported with ACME"
+        return super().explain_unsupported_key(key)
 
     def issue(self, orders: Sequence[acme_order.OrderItem], context: IssuerContext) -> TaskResult:
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps

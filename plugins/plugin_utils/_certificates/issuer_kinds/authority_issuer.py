@@ -54,6 +54,7 @@ class AuthorityIssuer(Issuer):
     kind = "authority"
     options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
     has_own_records = True
+    relies_on_challenge = True
 
     def identify(self) -> str:
         if "host" in self.settings:
@@ -81,6 +82,7 @@ class AuthorityIssuer(Issuer):
         csrs = [order["request"] for order in orders]
         params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
         context.warnings.extend(warnings)
+        params["possession_verified"] = True  # see relies_on_challenge
 
         outcome = revocation_notes.call_ca(
             lambda notes: run_flow(signed_certificates.run, HostTask(params, relay=notes)),

@@ -18,11 +18,14 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 
@@ -44,6 +47,19 @@ class CheckContext:
     policy: object
     playbook_dir: str
     decrypt: bool = True
+
+
+@dataclass(frozen=True)
+class SubjectKey:
+    """The facts of a key that decide whether an issuer can certify it.
+
+    Attributes:
+        algorithm: Empty if it is unknown, or the default of the key's usage.
+        has_statement: Whether the key cannot sign, and another key signs its CSR (the option ``possession``).
+    """
+
+    algorithm: str = ""
+    has_statement: bool = False
 
 
 @dataclass(frozen=True)
@@ -107,6 +123,8 @@ class Issuer(ABC):
     replies_in_files: ClassVar[bool] = False
     #: Whether this collection keeps the CA's revocations, in files that may be lost.
     has_own_records: ClassVar[bool] = False
+    #: Whether the CA certifies keys that cannot sign. It gets their CSRs only once they have answered a challenge.
+    relies_on_challenge: ClassVar[bool] = False
 
     def __init__(self, settings: Any) -> None:
         self.settings = settings
@@ -152,6 +170,20 @@ class Issuer(ABC):
         missing = [name for name in required if name not in self.settings]
         if missing:
             raise OptionError(f"{prefix}: {missing[0]} is missing; {expected}")
+
+    def check_subject_key(self, key: SubjectKey) -> None:
+        """Raise a KeyopsError if it is known that such a key will not get a certificate from this issuer."""
+        problem = self.explain_unsupported_key(key)
+        if problem:
+            remedy = offer("use the issuer authority for this key, or another algorithm", "correct")
+            raise IssuerRefused(f"the issuer {self.kind} cannot certify {key.algorithm} keys: {problem}; {remedy}")
+        post_quantum.require_library(key.algorithm)  # the controller validates the CSR and the certificate
+
+    def explain_unsupported_key(self, key: SubjectKey) -> str:
+        """Return why this kind of CA refuses such a key, or "" if it may accept it."""
+        if cannot_sign(key.algorithm) and not self.relies_on_challenge:
+            return "they cannot sign their CSRs"
+        return ""
 
     def needs_tasks(self) -> bool:
         """Return whether only the tasks ``ask_KIND.yml`` of the role certify can issue, instead of ``issue``."""

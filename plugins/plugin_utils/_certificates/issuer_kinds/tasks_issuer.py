@@ -10,6 +10,7 @@ import os
 from collections.abc import Sequence
 from typing import ClassVar
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -18,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     Issuer,
     IssuerContext,
+    SubjectKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
 
@@ -38,6 +40,11 @@ class TasksIssuer(Issuer):
 
     def check(self, context: CheckContext) -> None:
         task_files.check_task_file(self.settings, "issuer.tasks")
+
+    def explain_unsupported_key(self, key: SubjectKey) -> str:
+        if cannot_sign(key.algorithm) and not key.has_statement:
+            return "they cannot sign their CSRs, and request.possession names no other key that does"
+        return ""
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         raise OptionError("issuer.tasks: only Ansible can run a task file; use the role certify")

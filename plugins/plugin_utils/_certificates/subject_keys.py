@@ -1,0 +1,110 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide whether a key may go to its issuer: the issuer supports its type, and the host has proven possession.
+
+ML-KEM, X25519 and X448 keys cannot sign, so anyone can write a CSR for them. Before each order, the controller
+challenges the public key of the very CSR that the CA will get. The key's archive record would not do instead: it shows
+that some host once had the key, not that this one has it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    OptionError,
+    PossessionNotProven,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
+    PROVE,
+    ProofRequest,
+    ProofRow,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    CallStep,
+    explain_malformed_reply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
+
+
+def check_supported(plan: CertificatePlan, predicted: PredictedKey | None) -> None:
+    """Raise a KeyopsError if the plan needs an issuer that cannot certify its key."""
+    if not plan.needs_issuer:
+        return
+    issuer = registry.load(plan.issuer)
+    if plan.csr:
+        issuer.check_subject_key(plan.csr.key)
+    elif predicted:
+        issuer.check_subject_key(SubjectKey(predicted.algorithm or "", predicted.has_statement))
+
+    key = plan.item["key"]
+    if _needs_challenge(plan) and (not key or reference.is_token(key)):
+        raise OptionError("key: a key that cannot sign its CSR must answer a challenge; give the path of its key file")
+
+
+def verify_possession(plans: Sequence[CertificatePlan], call: CallStep) -> list[CertificatePlan]:
+    """Challenge the keys that need it in one host call; return the plans, with a failed reply for each unproven key."""
+    requests = []
+    expected_answers = {}
+    problems = {}
+    for plan in plans:
+        if plan.csr is None or not _needs_challenge(plan):
+            continue
+        path = plan.item["certificate"]
+        key_id = plan.csr.content.key_id
+        try:
+            public_key = csr_profiles.read_public_key(csr_profiles.load(plan.csr.pem.encode()))
+            challenge, expected_answers[path] = possession.generate_challenge(public_key, key_id)
+            requests.append(ProofRequest(path=path, key_id=key_id, challenge=challenge))
+        except KeyopsError as error:
+            problems[path] = str(error)
+
+    for request, row in zip(requests, _fetch_answers(requests, call)):
+        try:
+            possession.check_answer(expected_answers[request["path"]], row["answer"])
+        except PossessionNotProven:
+            problems[request["path"]] = describe.escape_for_display(row["problem"]) or "its answer is wrong"
+    return [_add_problem(plan, problems.get(plan.item["certificate"])) for plan in plans]
+
+
+def _needs_challenge(plan: CertificatePlan) -> bool:
+    if plan.csr is None or not plan.needs_issuer:
+        return False
+    return cannot_sign(plan.csr.key.algorithm) and registry.load(plan.issuer).relies_on_challenge
+
+
+def _fetch_answers(requests: list[ProofRequest], call: CallStep) -> Sequence[ProofRow]:
+    """Return exactly one row of the host for each challenge."""
+    if not requests:
+        return []
+    rows = call(PROVE, requests).results
+    with explain_malformed_reply("its proofs of possession"):
+        for row in rows:
+            canonical.check_fields(row, {"answer": str, "problem": str}, "a row")
+        if len(rows) != len(requests):
+            raise FormatError("the rows do not match the challenges")
+    return rows
+
+
+def _add_problem(plan: CertificatePlan, problem: str | None) -> CertificatePlan:
+    if problem is None:
+        return plan
+    message = (
+        f"the host has not proven possession of the key in {plan.item['path']} ({problem}). Correct key or passphrase, "
+        "or create the CSR again with csr"
+    )
+    return replace(plan, reply=IssuerReply(error=message, error_class=PossessionNotProven.__name__))
