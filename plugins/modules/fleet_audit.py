@@ -303,6 +303,20 @@ audit:
       type: list
       elements: dict
       returned: success
+    certificates:
+      description: >-
+        Each distinct certificate, with C(key_id), C(algorithm), C(usage), C(subject), C(issuer), C(serial),
+        C(signature_algorithm), C(not_before), C(not_after) and C(locations).
+      type: list
+      elements: dict
+      returned: success
+      version_added: 1.1.0
+    disk_keys:
+      description: The current disk key of each volume, with C(host), C(device), C(key_id), C(state) and C(archived).
+      type: list
+      elements: dict
+      returned: success
+      version_added: 1.1.0
     hosts:
       description: Each host's counts, or its C(problem).
       type: list

@@ -457,6 +457,21 @@ results:
               description: The subject (RFC 4514).
               type: str
               returned: always
+            issuer:
+              description: The issuer's name. V(null) for a CSR.
+              type: str
+              returned: always
+              version_added: 1.1.0
+            serial:
+              description: The serial number in lower-case hex. V(null) for a CSR.
+              type: str
+              returned: always
+              version_added: 1.1.0
+            signature_algorithm:
+              description: The OID of the signature algorithm. V(null) for a CSR.
+              type: str
+              returned: always
+              version_added: 1.1.0
             not_before:
               description: Start of the validity period. V(null) for a CSR.
               type: str
@@ -607,6 +622,11 @@ certificates:
       description: Whether the basic constraints mark it as a CA certificate.
       type: bool
       returned: always
+    signature_algorithm:
+      description: The OID of the signature algorithm. V(null) if it cannot be read.
+      type: str
+      returned: always
+      version_added: 1.1.0
     self_signed:
       description:
         - Whether its issuer matches its subject, by name and, if present, by key identifiers.

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
@@ -107,6 +108,10 @@ def _report(folder: str) -> tuple[float, float]:
     )
     render_metrics(built)
     clock.tell("SARIF and metrics")
+    audit_files.write_files(
+        [audit_files.build_streamed_json_file(f"{folder}/cbom.json", lambda: build_cbom(built, iter))]
+    )
+    clock.tell("the CBOM")
     return clock.finish()
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import planted_fleet
 import pytest
+from cbom_reader import Cbom, list_locations
 from planted_fleet import CHECKOUT, PlantedFleet, run_command, run_on_host
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -97,6 +98,16 @@ def test_reports_lie_beside_the_outcome(world: PlantedFleet, first: str) -> None
     (kept / "planted.html").write_text(page)
     assert "/srv/signs.key" in page and "Archived key that signs" in page
     assert len(list((folder / "history").iterdir())) == 1
+
+
+def test_the_cbom_has_every_key(world: PlantedFleet, first: str) -> None:
+    cbom = Cbom((world.folder / "audits" / "cbom.json").read_text())
+    assert not cbom.is_complete
+    locations = set()
+    for component in cbom.components:
+        locations.update(list_locations(component))
+    assert locations >= {f"{key['host']}:{key['place']}" for key in world.outcome["keys"]}
+    assert cbom.find("/srv/signs.key")["id"] == world.ids["signs"]
 
 
 def test_an_agent_lifts_a_freeze_by_the_playbook(world: PlantedFleet, first: str) -> None:

@@ -60,7 +60,7 @@ _AUTHORITY_KEY_ID = "2.5.29.35"
 def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
     """Return a certificate's names, serial number, validity, usages, fingerprint, key ID and algorithm."""
     parts = certificate_parts.read(facts.der, tolerant=True)
-    serial, _algorithm, issuer, validity, subject = parts.fields[:5]
+    serial, signature_algorithm, issuer, validity, subject = parts.fields[:5]
     not_before, not_after = _read_validity(validity)
     extensions = parts.extensions or {}
     return {
@@ -68,6 +68,7 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
         "subject": _format_distinguished_name(subject),
         "issuer": _format_distinguished_name(issuer),
         "serial": serial.body[:64].hex(),
+        "signature_algorithm": _read_algorithm_oid(signature_algorithm),
         "not_before": not_before,
         "not_after": not_after,
         **_describe_usage_extensions(facts),
@@ -107,6 +108,15 @@ def _find_algorithm(public_key: bytes) -> str | None:
     """Return the algorithm name of a DER public key, or None if it is malformed."""
     try:
         return identity.read_algorithm_name(public_key)
+    except FormatError:
+        return None
+
+
+def _read_algorithm_oid(element: der.Element) -> str | None:
+    """Return the dotted OID of an AlgorithmIdentifier, or None if it is malformed."""
+    try:
+        fields = element.expect(der.SEQUENCE).children()
+        return der.read_oid(fields[0]) if fields else None
     except FormatError:
         return None
 

@@ -34,6 +34,7 @@ class CertificateDescription(RequestDescription):
 
     issuer: str | None
     serial: str
+    signature_algorithm: str | None
     not_before: str | None
     not_after: str | None
     ca: bool

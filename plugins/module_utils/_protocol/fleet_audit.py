@@ -82,7 +82,37 @@ class CertificateRow(TypedDict):
     source: str
 
 
-class KeyRow(TypedDict):
+class FleetCertificateRow(TypedDict):
+    """An item of ``audit.certificates``: one certificate, with all its locations as ``HOST:PATH``."""
+
+    key_id: str
+    algorithm: str | None
+    subject: str
+    issuer: str | None
+    serial: str | None
+    signature_algorithm: str | None
+    not_before: str | None
+    not_after: str | None
+    usage: str | None
+    locations: list[str]
+
+
+class DiskKeyRow(TypedDict):
+    """An item of ``audit.disk_keys``: the current disk key of a LUKS volume."""
+
+    host: str
+    device: str
+    key_id: str
+    state: str | None
+    archived: bool
+
+
+class _KeyRowOptional(TypedDict, total=False):
+    #: A key state of NIST SP 800-57, if it is known. Files from earlier releases lack it.
+    state: str | None
+
+
+class KeyRow(_KeyRowOptional):
     """An item of ``audit.keys``: one location of a private key."""
 
     host: str
@@ -192,6 +222,9 @@ class HistoryEntry(_HistoryEntryOptional):
 class _OutcomeOptional(TypedDict, total=False):
     responses: list[ResponseRow]
     status: Status | None
+    # Files from earlier releases lack these.
+    certificates: list[FleetCertificateRow]
+    disk_keys: list[DiskKeyRow]
 
 
 class Outcome(HistoryEntry, _OutcomeOptional):

@@ -113,6 +113,9 @@ class EvidenceCertificate(UsageDescription):
     named: bool
     for_this_key: bool
     subject: str | None
+    issuer: str | None
+    serial: str | None
+    signature_algorithm: str | None
     not_before: str | None
     not_after: str | None
 

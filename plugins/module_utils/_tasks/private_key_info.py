@@ -593,16 +593,6 @@ def _list_certified_usages(evidence: Evidence) -> list[str]:
 
 def _build_certificate_row(certificate: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
     """Describe a certificate or CSR that is evidence of a key's usage; ``named`` is whether the user named its file."""
-    if certificate.kind == "certificate":
-        description = describe.describe_certificate(certificate)
-        subject = description["subject"]
-        not_before = description["not_before"]
-        not_after = description["not_after"]
-    else:
-        subject = describe.describe_csr(certificate)["subject"]
-        not_before = None
-        not_after = None
-
     key_usage = None
     if certificate.key_usage is not None:
         key_usage = list(certificate.key_usage)
@@ -610,14 +600,24 @@ def _build_certificate_row(certificate: CertificateFacts, named: bool, key_id: s
     if certificate.extended_key_usage is not None:
         extended_key_usage = [usages.format_extended_key_usage(oid) for oid in certificate.extended_key_usage]
 
-    return {
+    row: protocol.EvidenceCertificate = {
         "source": certificate.source,
         "kind": certificate.kind,
         "named": named,
         "for_this_key": certificate.key_id == key_id,
         "key_usage": key_usage,
         "extended_key_usage": extended_key_usage,
-        "subject": subject,
-        "not_before": not_before,
-        "not_after": not_after,
+        "subject": None,
+        "issuer": None,
+        "serial": None,
+        "signature_algorithm": None,
+        "not_before": None,
+        "not_after": None,
     }
+    if certificate.kind == "certificate":
+        description = describe.describe_certificate(certificate)
+        for name in ("subject", "issuer", "serial", "signature_algorithm", "not_before", "not_after"):
+            row[name] = description[name]
+    else:
+        row["subject"] = describe.describe_csr(certificate)["subject"]
+    return row

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     finding_kinds,
+    fleet_assets,
     key_findings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_findings import (
@@ -82,6 +83,7 @@ class _KeyRow:
     group: str | None
     archived: bool | None
     frozen: bool
+    state: str | None
     since: str | None
     since_from: str | None
     age_days: int | None
@@ -111,6 +113,7 @@ def build_outcome(
     for host in hosts:
         all_keys += host.keys
     key_count = _count_verified_keys(all_keys, evaluation)
+    certificate_rows = fleet_assets.list_certificates(hosts)
 
     today = settings.audit_time.now.date()
     matches, unused = accepted_findings.match_acceptances(evaluation.findings, acceptances, today)
@@ -125,6 +128,8 @@ def build_outcome(
         "summary": _summarize(hosts, vault, finding_rows, key_rows, evaluation, key_count),
         "findings": finding_rows,
         "keys": key_rows,
+        "certificates": certificate_rows,
+        "disk_keys": fleet_assets.list_disk_keys(hosts, vault),
         "hosts": [_describe_host(host) for host in hosts],
         "vault": _describe_vault(vault),
         "notes": list(evaluation.notes),
@@ -248,6 +253,7 @@ def _describe_key(
         group=key.group,
         archived=key_findings.is_archived(key.key_id, vault),
         frozen=bool(vault and key.key_id in vault.frozen),
+        state=fleet_assets.find_key_state(key, vault),
         since=since,
         since_from=since_from,
         age_days=age_days,

@@ -85,6 +85,8 @@ class ObservedCertificate:
         other_paths: The paths of further copies on the same host.
         der: Empty if the host did not send the content.
         kept_paths: The paths at which, according to the host's records, this collection keeps it on purpose.
+        algorithm: The algorithm of its public key.
+        signature_algorithm: A dotted OID.
     """
 
     host: str
@@ -100,6 +102,10 @@ class ObservedCertificate:
     other_paths: tuple[str, ...] = ()
     der: bytes = field(default=b"", repr=False)
     kept_paths: tuple[str, ...] = ()
+    algorithm: str | None = None
+    issuer: str | None = None
+    serial: str | None = None
+    signature_algorithm: str | None = None
 
     def is_stored_at(self, path: str | None) -> bool:
         """Return whether the certificate, or a copy of it, was found at this path."""
@@ -139,7 +145,8 @@ class ObservedKey:
 
     Attributes:
         location: The key's location. If a file contains several keys, this includes the key's number in the file.
-        key_id, algorithm, public_key: None if the key could not be read. The public key is in PEM format.
+        key_id, public_key: None if the key could not be read. The public key is in PEM format.
+        algorithm: None if the key could not be read, unless it is a post-quantum key that is only unsupported.
         usage: The usage that is stored in the key, ``conflict``, or None.
         encrypted, mode, owner, group: None if unknown. Keys on tokens have no mode.
         certificates: The key's certificates and CSRs on this host.

@@ -372,7 +372,7 @@ def _read_key(
 
     nearby = []
     if key_id:
-        nearby = _read_nearby_certificates(host, key_id, certificate_rows)
+        nearby = _read_nearby_certificates(host, key_id, row.get("algorithm"), certificate_rows)
 
     receipt = None
     if receipt_row:
@@ -408,13 +408,13 @@ def _read_key(
     )
 
 
-def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[ObservedCertificate]:
+def _read_nearby_certificates(host: str, key_id: str, algorithm: object, rows: object) -> list[ObservedCertificate]:
     """Parse the certificates and CSRs that a host reports together with a key, skipping those for other keys."""
     certificates = []
     for row in host_rows.read_dicts(rows)[: host_rows.MAX_ITEMS_PER_ROW]:
         if row.get("for_this_key", True):
             kind = host_rows.read_text(row.get("kind")) or "certificate"
-            certificates.append(_read_certificate(host, {**row, "key_id": key_id}, kind))
+            certificates.append(_read_certificate(host, {**row, "key_id": key_id, "algorithm": algorithm}, kind))
     return certificates
 
 
@@ -498,6 +498,10 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Observ
         ca=bool(row.get("ca")),
         other_paths=paths[1:],
         der=_read_der(row.get("content")),
+        algorithm=_intern_text(host_rows.read_algorithm(row.get("algorithm"))),
+        issuer=_intern_text(host_rows.read_text(row.get("issuer"))),
+        serial=host_rows.read_text(row.get("serial")),
+        signature_algorithm=_intern_text(host_rows.read_oid(row.get("signature_algorithm"))),
     )
 
 
@@ -505,6 +509,12 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Observ
 def _intern(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
     """Return a cached tuple equal to ``usages``, to save memory: nearly all certificates have one of a few."""
     return usages
+
+
+@functools.lru_cache(maxsize=1024)
+def _intern_text(text: str | None) -> str | None:
+    """Return a cached string equal to ``text``, to save memory: a fleet has few issuers and algorithms."""
+    return text
 
 
 def _read_der(text: object) -> bytes:

@@ -142,6 +142,13 @@ def read_algorithm(value: object) -> str | None:
     return UNKNOWN
 
 
+def read_oid(value: object) -> str | None:
+    """Return a dotted OID unchanged, and None for anything else."""
+    if isinstance(value, str) and re.fullmatch(_OID, value):
+        return value
+    return None
+
+
 def read_message(value: object) -> str | None:
     """Convert an untrusted value to escaped text, or return None if that fails, as it does for a huge integer."""
     try:

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
     Outcome,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
     WIDTH,
     draw_charts,
@@ -47,6 +48,8 @@ _MAX_ROWS = 5_000
 #: The most hosts that get their own section, and the most rows in each such section.
 _MAX_HOSTS = 300
 _MAX_HOST_ROWS = 50
+#: The most rows in the table of quantum-vulnerable keys; cbom.json has all.
+_MAX_QUANTUM_ROWS = 500
 
 
 class _HostSection(HostRow):
@@ -86,6 +89,8 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
         severities=list(reversed(SEVERITIES)),
         findings=audit["findings"][:_MAX_ROWS],
         keys=audit["keys"][:_MAX_ROWS],
+        quantum=quantum_risk.assess(audit["keys"]),
+        most_quantum_rows=_MAX_QUANTUM_ROWS,
         most=_MAX_ROWS,
         most_host_rows=_MAX_HOST_ROWS,
         hosts=_build_host_sections(audit),

@@ -148,11 +148,11 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
 
 
 def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
-    """Shorten an audit's results for Ansible: omit the list of keys, and keep only the most severe problems.
+    """Shorten an audit's results for Ansible: omit keys and certificates, and keep only the most severe problems.
 
     Problems that the operator has accepted as known risks are omitted too.
     """
-    return {**outcome, "keys": [], "findings": _list_most_severe(outcome)}
+    return {**outcome, "keys": [], "certificates": [], "disk_keys": [], "findings": _list_most_severe(outcome)}
 
 
 def _list_most_severe(outcome: protocol.Outcome) -> list[protocol.FindingRow]:

@@ -6,7 +6,8 @@ argument_specs:
   main:
     short_description: Report the last audit as HTML, SARIF and metrics
     description:
-      - Writes the result of the role audit as a self-contained page (C(report.html)), as C(audit.sarif) (SARIF 2.1.0), and as
+      - Writes the result of the role audit as a self-contained page (C(report.html)), as C(audit.sarif) (SARIF 2.1.0),
+        as C(cbom.json) (CycloneDX 1.6), and as
         metrics for the Prometheus textfile collector. By default they are in the same directory as C(audit.json).
     options:
       keyops_audit_dir:

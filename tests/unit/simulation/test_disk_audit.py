@@ -8,6 +8,7 @@ import shutil
 
 import luks_images
 import pytest
+from cbom_reader import Cbom
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import crypttab, headers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts
@@ -37,6 +38,16 @@ def test_a_damaged_slot_fails_the_audit_and_the_status_until_provision(disk_site
     disk_site.run("provision")
     assert disk_site.audit() == []
     assert "2 protected" in disk_site.run("status").screen
+
+
+def test_the_cbom_has_a_disk_key_as_a_symmetric_secret(disk_site):
+    path = disk_site.world.desk / "audit/cbom.json"
+    disk_site.audit()
+    assert Cbom(path.read_text()).find("data.img") == {"type": "secret-key", "id": disk_site.key_id, "state": "active"}
+
+    luks_images.kill_slot(disk_site.image, 1)
+    disk_site.audit(succeeds=False)
+    assert Cbom(path.read_text()).find("data.img")["state"] == "deactivated"
 
 
 def test_a_volume_that_has_left_the_inventory_is_checked_until_it_is_retired(disk_site):

@@ -193,6 +193,7 @@ def test_a_report_is_written_once(keep, folder, tmp_path) -> None:
     assert done["changed"] and {Path(path).name for path in done["files"]} == {
         "report.html",
         "audit.sarif",
+        "cbom.json",
         "keys.prom",
         "audit.json",
     }
@@ -201,7 +202,12 @@ def test_a_report_is_written_once(keep, folder, tmp_path) -> None:
     assert not _report(folder, **elsewhere)["changed"]
     (tmp_path / "out" / "report.html").chmod(0o644)
     assert _report(folder, **elsewhere)["changed"] and not _report(folder, **elsewhere)["changed"]
-    assert sorted(path.name for path in (tmp_path / "out").iterdir()) == ["audit.json", "audit.sarif", "report.html"]
+    assert sorted(path.name for path in (tmp_path / "out").iterdir()) == [
+        "audit.json",
+        "audit.sarif",
+        "cbom.json",
+        "report.html",
+    ]
 
 
 @pytest.mark.parametrize("damage", [lambda text: text[:-2], lambda text: text + " ", str.upper])
