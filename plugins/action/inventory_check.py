@@ -76,6 +76,9 @@ class ActionModule(LifecycleAction):
             list_variables=lambda name: next(self._read_hosts([name])).variables,
         )
         required_hosts.require(runs_on, run)
+        if "keyops_exports" in task.params["variables"]:
+            for host in self._read_hosts(run.included):
+                inventory_check.check_card_algorithms(host)
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     KeyNotFound,
     KeyUnreadable,
     OptionError,
@@ -69,8 +70,9 @@ def read_public_facts(
     if len(errors) > _MAX_REPORTED_FILES:
         messages += f"; and {len(errors) - _MAX_REPORTED_FILES} more"
     message = f"{len(errors)} of {len(items)} keys cannot be read: {messages}"
-    if all(isinstance(error, WrongPassphrase) for error in errors):
-        raise WrongPassphrase(message)
+    for error_class in (WrongPassphrase, AlgorithmUnavailable):
+        if all(isinstance(error, error_class) for error in errors):
+            raise error_class(message)
     raise KeyUnreadable(message)
 
 

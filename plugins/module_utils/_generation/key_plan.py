@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     check_new_passphrase,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, usage_attribute
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -241,6 +241,8 @@ def _read_key_spec(item: KeyItem) -> KeySpec:
         if item["usage"] is None:
             raise OptionError("usage: is missing; a key with state: present needs it")
         check_can_generate(item["algorithm"] or DEFAULT_BY_USAGE[item["usage"]], item["usage"])
+        if location.uri:
+            post_quantum.refuse_on_token(item["algorithm"] or "", "algorithm")
     if location.uri:
         _refuse_options(item, _FILE_ONLY_OPTIONS, "a key file")
     else:

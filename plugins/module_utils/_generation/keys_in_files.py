@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     choose_next_protection,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -129,6 +130,7 @@ class FileStorage:
 
         Raises:
             FileError, KeyExists: The file cannot be written, or holds more than the key.
+            AlgorithmUnavailable: This host cannot generate the new key.
             OptionError: The new key's passphrase would not work in other tools.
             HalvesDiffer: A private key to destroy does not match the public key under which it is archived.
         """
@@ -142,6 +144,7 @@ class FileStorage:
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
+            post_quantum.require_library(spec.new_algorithm)
             _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
         _require_matching_private_key(decision)
 

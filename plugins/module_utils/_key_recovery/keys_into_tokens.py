@@ -45,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
     possession,
+    post_quantum,
     reference,
     token_key_match,
 )
@@ -260,6 +261,7 @@ class TokenTargets:
         """
         target = self._targets[key_id]
         algorithm = identity.read_algorithm_name(record.public_key)
+        post_quantum.refuse_on_token(algorithm, f"key {key_id[:16]}...")
         if not algorithm.startswith(("rsa-", "ec-p")):
             raise AlgorithmError(
                 f"key {key_id[:16]}... is of the type {algorithm}, which tokens cannot unwrap; recover it into a file"

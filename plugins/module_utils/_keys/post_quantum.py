@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     is_post_quantum,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
     AlgorithmUnavailable,
     FormatError,
     HalvesDiffer,
@@ -49,6 +50,13 @@ def require_library(name: str) -> None:
     version = int(cryptography.__version__.split(".")[0])
     if version < MINIMUM_VERSION or not _is_implemented(BY_NAME[name]):
         raise AlgorithmUnavailable(_explain_old_library(name))
+
+
+def refuse_on_token(name: str, subject: str) -> None:
+    """Raise AlgorithmError if a key that is meant for a token is post-quantum. ``subject`` begins the message."""
+    if is_post_quantum(name):
+        remedy = offer("Keep this key in a file, or use an RSA or EC key for the token", "correct")
+        raise AlgorithmError(f"{subject}: {name} keys are not supported on PKCS#11 tokens and smart cards. {remedy}")
 
 
 def convert_to_seed_form(algorithm: Algorithm, private_key: bytes) -> bytes:

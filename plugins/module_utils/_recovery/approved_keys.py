@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     ApprovalMismatch,
     FileNotAllowed,
     FormatError,
@@ -152,6 +153,8 @@ def recover_with_quorum(case: RecoveryInputs) -> RecoveredKey:
                 continue
             try:
                 return _decrypt_sealed_key(case, record, group, votes, problems)
+            except AlgorithmUnavailable:  # the archive and the approvals are not at fault
+                raise
             except (RecoveryError, FormatError, KeyUnreadable) as error:
                 problems.append(error)
     raise _build_recovery_error(case, problems, list(explanations.values()), has_unusable_approval)

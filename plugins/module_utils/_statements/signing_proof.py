@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
 
 try:
@@ -64,10 +65,17 @@ def require_proof(private_key: Any, key_id: str) -> bytes:
 
 
 def verify(proof: bytes, public_key: bytes, key_id: str) -> None:
-    """Raise PossessionNotProven unless the DER public key has this key ID and signed the proof, a DSSE envelope."""
+    """Raise PossessionNotProven unless the DER public key has this key ID and signed the proof, a DSSE envelope.
+
+    Raises:
+        AlgorithmUnavailable: This machine cannot tell whether the proof of an ML-DSA key is valid.
+    """
     if canonical.hash_bytes(public_key) != key_id:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     try:
+        algorithm = identity.read_algorithm_name(public_key)
+        if algorithm in _algorithms.ML_DSA.values():
+            post_quantum.require_library(algorithm)
         loaded = serialization.load_der_public_key(public_key)
         stated_id = SigningProof.verify(proof, loaded).key_id
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:

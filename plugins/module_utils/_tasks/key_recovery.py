@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     FormatError,
     FrozenRefused,
     KeyExists,
@@ -334,7 +335,7 @@ def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None
         if existing is not None:
             load_validated(path, passphrase)
         return existing
-    except WrongPassphrase:
+    except (WrongPassphrase, AlgorithmUnavailable):
         raise
     except KeyUnreadable as error:
         raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error

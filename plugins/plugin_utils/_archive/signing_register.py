@@ -11,14 +11,22 @@ also covers the X25519 key with the same secret (curve25519.py).
 Entries are never removed, and any object under a key's ID counts, readable or not. An attacker therefore cannot hide a
 signing key by corrupting its entry. Only keys with a proof of possession are registered, and only an entry with a valid
 proof freezes an archive. An attacker therefore cannot block the recovery of another owner's key.
+
+An ML-DSA proof is neither valid nor invalid on a controller with an old library: a query whose answer depends on it
+raises AlgorithmUnavailable.
 """
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PossessionNotProven
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    PossessionNotProven,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
@@ -134,6 +142,33 @@ def read_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
         if _has_valid_proof(key_id, content):
             hosts[key_id] = str(canonical.loads(content)["host"])
     return hosts
+
+
+def find_proven_by(vault: Vault, key_ids: Iterable[str], host: str) -> set[str]:
+    """Return the given key IDs that a host has registered with a valid proof. Other hosts' proofs are not verified."""
+    proven = set()
+    for key_id, content in _read_entries(vault, key_ids).items():
+        if _read_claimed_host(content) == host and _has_valid_proof(key_id, content):
+            proven.add(key_id)
+    return proven
+
+
+def find_hosts_with_proof(vault: Vault, key_ids: Iterable[str]) -> set[str]:
+    """Return the hosts for which this controller can verify that they have registered one of these keys."""
+    hosts = set()
+    for key_id, content in _read_entries(vault, key_ids).items():
+        with contextlib.suppress(AlgorithmUnavailable):  # a missing host only makes a retirement more careful
+            if _has_valid_proof(key_id, content):
+                hosts.add(str(canonical.loads(content)["host"]))
+    return hosts
+
+
+def _read_claimed_host(content: bytes) -> str | None:
+    """Return the host that an unverified entry names, or None if the entry is malformed."""
+    try:
+        return str(canonical.load_object(content, VERSION, _FIELDS)["host"])
+    except FormatError:
+        return None
 
 
 def find_location(vault: Vault, key_id: str) -> str:

@@ -42,10 +42,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
         if any(record.host == host for record in assessed.key.revisions):
             proven.add(key_id)
 
-    registered = signing_register.read_hosts(vault, _list_names(vault, "signing/"))
-    for key_id, registering_host in registered.items():
-        if registering_host == host:
-            proven.add(key_id)
+    proven |= signing_register.find_proven_by(vault, _list_names(vault, "signing/"), host)
 
     request_paths = map(paths.recovery_request, _list_names(vault, "requests/"))
     for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
@@ -59,7 +56,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
 
 def list_key_hosts(vault: Vault, survey: Survey) -> set[str]:
     """Return the hosts that have archived a key or registered a signing key. ``survey`` describes all archived keys."""
-    hosts = set(signing_register.read_hosts(vault, _list_names(vault, "signing/")).values())
+    hosts = signing_register.find_hosts_with_proof(vault, _list_names(vault, "signing/"))
     for assessed in survey.keys.values():
         hosts.update(record.host for record in assessed.key.revisions)
     return hosts

@@ -9,7 +9,7 @@
 - A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space. These two are
   only warnings.
 
-Only the variables that decide whether a key is archived are evaluated, and no value is shown.
+Only the variables that decide whether a key is archived or fits its card are evaluated, and no secret is shown.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, variable_names
@@ -105,6 +107,32 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
     )
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
     raise InventoryMistake(" ".join([missing, *mistyped]))
+
+
+def check_card_algorithms(host: Host) -> None:
+    """Raise AlgorithmError if a declared key could be generated, but not delivered to its token or card."""
+    if "keyops_exports" not in host.variables:
+        return
+    algorithms = {}
+    for item in _list_dictionaries(host.evaluated("keyops_keys")):
+        if is_post_quantum(str(item.get("algorithm"))):
+            algorithms[str(item.get("key"))] = item["algorithm"]
+    if not algorithms:
+        return
+
+    for export in _list_dictionaries(host.evaluated("keyops_exports")):
+        if export.get("format") != "token":
+            continue
+        for item in _list_dictionaries(export.get("keys")):
+            key = str(item.get("key"))
+            post_quantum.refuse_on_token(algorithms.get(key, ""), f"keyops_exports ({host.name}): {key}")
+
+
+def _list_dictionaries(value: object) -> list[Mapping[str, Any]]:
+    """Return the dictionaries in an unvalidated list. The task that uses the list reports anything else."""
+    if not isinstance(value, list):
+        return []
+    return [item for item in value if isinstance(item, Mapping)]
 
 
 def _is_strict(host: Host) -> bool:
