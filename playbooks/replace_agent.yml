@@ -47,6 +47,9 @@
         agent: "{{ keyops_agent }}"
         lost: "{{ keyops_lost_agent }}"
         recipient: "{{ keyops_recipient }}"
+        recipient_post_quantum_certificate: >-
+          {{ (lookup('ansible.builtin.file', keyops_recipient_file | keyops.lifecycle.controller_path) | from_yaml).post_quantum_certificate | default(omit)
+             if keyops_recipient_file is defined else omit }}
         successor: "{{ lookup('ansible.builtin.file', keyops_successor_file | keyops.lifecycle.controller_path) | from_yaml }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"

@@ -49,6 +49,9 @@
         vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
         recipient: "{{ keyops_recipient }}"
+        recipient_post_quantum_certificate: >-
+          {{ (lookup('ansible.builtin.file', keyops_recipient_file | keyops.lifecycle.controller_path) | from_yaml).post_quantum_certificate | default(omit)
+             if keyops_recipient_file is defined else omit }}
         prover: "{{ keyops_prover }}"
         new_group:
           name: "{{ keyops_group }}"

@@ -285,6 +285,10 @@ class RestoredNotWrappable(Refusal):
     """The key must be archived again, for example to other groups, but its token does not allow wrapping it."""
 
 
+class PostQuantumLayerRefused(Refusal):
+    """Shares of an ML-KEM key would be stored or sent without the post-quantum layer."""
+
+
 class PolicyRefused(Refusal):
     """The policy forbids the operation; the message names the rule, its value and its source."""
 

@@ -35,6 +35,12 @@ options:
     description: Name or agent ID of the agent who reconstructs the lost shares, or creates the new ones.
     type: str
     required: true
+  recipient_post_quantum_certificate:
+    description:
+      - The recipient's ML-KEM certificate in PEM. The shares that are released to them get the post-quantum layer.
+      - Required if the group has shares of an ML-KEM key, unless O(new_group) has this certificate.
+    type: str
+    version_added: 1.1.0
   new_group:
     description:
       - The new definition of the recovery group. It replaces the group with the same name.
@@ -223,6 +229,7 @@ ARGUMENT_SPEC = {
     **_options.AGENT_KEYS,
     "lost": {"type": "str"},
     "recipient": {"type": "str", "required": True},
+    "recipient_post_quantum_certificate": {"type": "str"},
     "successor": {**_options.SUCCESSOR["successor"], "required": False},
     "new_group": {"type": "dict", "options": _options.RECOVERY_GROUPS["recovery_groups"]["options"]},
     "prover": {"type": "str"},

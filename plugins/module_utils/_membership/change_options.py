@@ -81,14 +81,22 @@ def parse_kem_certificate(option: AgentOption) -> bytes:
         OptionError: The value is not a suitable ML-KEM certificate.
         MissingLibrary: This machine does not support ML-KEM.
     """
-    certificate = option.get("post_quantum_certificate")
+    return _read_kem_certificate(option.get("post_quantum_certificate"), "successor: post_quantum_certificate")
+
+
+def parse_recipient_certificate(params: ChangeOptions) -> bytes:
+    """Return the ML-KEM certificate of the agent who combines the shares as DER, or empty bytes if none is given."""
+    return _read_kem_certificate(params["recipient_post_quantum_certificate"], "recipient_post_quantum_certificate")
+
+
+def _read_kem_certificate(certificate: str | None, option: str) -> bytes:
     if not certificate:
         return b""
     # Imported lazily, because many agents have no post-quantum key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
 
     post_quantum_keys.import_library()
-    return post_quantum_layer.read_certificate(certificate, "successor: post_quantum_certificate", None)
+    return post_quantum_layer.read_certificate(certificate, option, None)
 
 
 def parse_successor(option: AgentOption) -> Successor:

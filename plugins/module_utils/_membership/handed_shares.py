@@ -27,7 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+    cms_open,
+    cms_seal,
+    layer_requirement,
+    share_text,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
@@ -53,6 +58,7 @@ def reencrypt_for_successor(
     handed: list[HandedShare] = []
     problems: list[KeyopsError] = []
     for group, agent in release.find_memberships_by_keys(revision, keys):
+        layer_requirement.check_transfer(revision, kem_certificate)
         try:
             _require_successor_not_member(revision, group, agent, successor)
             share = release.decrypt_share(revision, group, agent, messages, keys)

@@ -47,7 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_t
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
@@ -130,6 +130,7 @@ class _NewShareVerifier:
             to_prover = None
         else:
             certificate = self.new_group.prover.encryption_certificate
+            layer_requirement.check_transfer(revision, self.new_group.prover_layer)
             to_prover = handed_shares.encrypt_share(share, revision.number, certificate, self.new_group.prover_layer)
 
         taken = TakenShare(

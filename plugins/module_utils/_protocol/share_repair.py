@@ -24,6 +24,7 @@ class ChangeOptions(TypedDict):
 
     lost: str | None
     recipient: str
+    recipient_post_quantum_certificate: str | None
     successor: AgentOption | None
     new_group: GroupOption | None
     prover: str | None

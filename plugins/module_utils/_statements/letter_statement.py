@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
     Statement,
     Time,
     check_reason,
+    since,
 )
 
 #: By step, the phrase that follows "is asked to" in messages.
@@ -80,6 +81,7 @@ class Step:
         recipient_id: The ID of the agent who collects the released shares in order to compute new ones.
         prover: The name of the new group's agent who verifies the new shares.
         old_group_id: The ID of the group whose shares the recipient gets. Records may have several groups of one name.
+        recipient_layer: The recipient's ML-KEM certificate in PEM, if the shares of an ML-KEM key need it.
     """
 
     name: str
@@ -92,6 +94,7 @@ class Step:
     old_group_id: DigestOrEmpty = ""
     key_id: DigestOrEmpty = ""
     reason: str = ""
+    recipient_layer: str = since(2, "")
 
 
 @dataclass(frozen=True)
@@ -112,12 +115,17 @@ class Letter(Document):
     """
 
     FORMAT = "letter"
+    LATEST = 2
 
     to: Addressee
     step: Step
     created: Time
     nonce: Nonce
     contents: DigestOrEmpty
+
+    def choose_version(self) -> int:
+        """Return the oldest format version that can express the step, so that agents need not upgrade for others."""
+        return 2 if self.step.recipient_layer else 1
 
     def build_file_name(self) -> str:
         """Return the name of a recovery agent's task file, without an extension: agent name, action and short ID."""
@@ -133,6 +141,8 @@ class Letter(Document):
             raise UnknownVersion("letter: its step is unknown to this version")
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
             raise FormatError("letter: this step requires exactly one successor")
+        if version != self.choose_version():
+            raise FormatError("letter: version 2 requires recipient_layer")
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ The steps run in this order. If one of them raises, nothing is signed.
    that is the target. A key of which this agent can release no share is reported, and does not stop the others, because
    earlier keys may have had other agents.
 7. The share is encrypted to the request's ephemeral key, and gets a post-quantum layer if the request has an ML-KEM
-   key. The approval is signed for this request, key and agent.
+   key. No share of an ML-KEM key is released without it. The approval is signed for this request, key and agent.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FrozenRefused,
     KeyopsError,
     MissingLibrary,
+    PostQuantumLayerRefused,
     RecoveryError,
     RequestMismatch,
 )
@@ -39,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
@@ -157,7 +159,7 @@ def _release_requested_keys(
     for key_id in request.key_ids:
         try:
             released[key_id] = _release_key(key_id, relayed.get(key_id), keys, request)
-        except (RecoveryError, FormatError) as error:
+        except (RecoveryError, FormatError, PostQuantumLayerRefused) as error:
             refused[key_id] = error
     if not released:
         raise _choose_most_serious_error(list(refused.values()))
@@ -178,6 +180,8 @@ def _release_key(
         raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
 
     records, parse_problems = _parse_records(relayed["records"], key_id)
+    if records and layer_requirement.applies_to(records[0]):  # all revisions have the same public key
+        layer_requirement.check_approval(records[0], request.post_quantum_key)
     messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
     shares, valid_records, release_problems = release.release_all(records, messages, keys, request)  # 6
     problems = parse_problems + release_problems

@@ -41,7 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+    layer_requirement,
+    share_text,
+    shares_combine,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
@@ -51,7 +55,7 @@ class _ShareProcessor:
     """This agent's part in replacing a lost agent or a whole group.
 
     Attributes:
-        kem_certificates: By agent ID, the ML-KEM certificates (DER) of the new agents who have one.
+        kem_certificates: By agent ID, the ML-KEM certificates (DER) of the new agents and the recipient, if known.
         recipient_id: The ID of the agent who combines the shares.
         released: The shares that others have released to this agent; None unless this agent is the recipient.
     """
@@ -69,6 +73,8 @@ class _ShareProcessor:
         Most agents encrypt their secret share ``own`` to the one agent who combines the shares. That agent computes the
         shares of the new agents.
         """
+        if layer_requirement.applies_to(revision):
+            layer_requirement.check_change(self.successor, self.kem_certificates)
         members = {agent.agent_id: agent for agent in group.agents}
         if self.released is None:
             self._release(revision, own, members[self.recipient_id].encryption_certificate, self.recipient_id)
@@ -99,6 +105,7 @@ class _ShareProcessor:
         The result is added to the outgoing messages, which are signed later.
         """
         kem_certificate = self.kem_certificates.get(to_id, b"")
+        layer_requirement.check_transfer(revision, kem_certificate)
         encrypted = handed_shares.encrypt_share(share, revision.number, encryption_certificate, kem_certificate)
         self.outgoing.release(to_id, encrypted)
 
@@ -135,6 +142,9 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
     relay = task.read_relay(protocol.REPAIR)
     lost_id = relay["lost_id"]
     successor, kem_certificates = change_options.parse_change(task.params)
+    recipient_certificate = change_options.parse_recipient_certificate(task.params)
+    if recipient_certificate:
+        kem_certificates.setdefault(relay["recipient_id"], recipient_certificate)
     outgoing = OutgoingShares(lost_id, successor)
     results = []
     with keys_of_agent.open_keys(task.params) as keys:

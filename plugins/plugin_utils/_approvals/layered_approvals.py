@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Mi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
@@ -29,17 +30,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQuantumKeyPair | None, list[str]]:
     """Generate an ML-KEM key pair to which agents encrypt their approvals of a recovery request, if one is needed.
 
-    It is needed if a secret share of the requested keys is stored with additional post-quantum encryption.
+    It is needed for an ML-KEM key, and if a share of the requested keys is stored with the post-quantum layer.
 
     Returns:
         The key pair or None, and warnings. If this machine's cryptography lacks ML-KEM, there is a warning and no key.
         The approvals then have no post-quantum encryption, which the audit reports.
+
+    Raises:
+        PostQuantumLayerRefused: The library lacks ML-KEM, and an ML-KEM key is requested.
     """
     object_paths: set[str] = set()
+    is_required = False
     for series in revisions.values():
         for revision in records.list_valid(series):
             object_paths.update(records.list_object_paths(revision))
-    if not stored_shares.has_layers(vault, object_paths):
+            is_required |= layer_requirement.applies_to(revision)
+    if is_required:
+        layer_requirement.check_library()
+    elif not stored_shares.has_layers(vault, object_paths):
         return None, []
 
     # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.

@@ -18,7 +18,8 @@ matches:
    certificates.
 4. If this host's archive only lacks a certificate, it gets a new revision, and the key is not sealed again.
 5. A key is refused if it would have to be archived again, and its token no longer wraps it.
-6. Any other key is sealed.
+6. An ML-KEM key is refused if a quorum of its new shares would lack the post-quantum layer.
+7. Any other key is sealed.
 
 If the handover to a new agent was declined, an archived key keeps its groups in rules 3 and 4. If it would be sealed
 again for another reason, it is refused.
@@ -31,7 +32,7 @@ from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign, is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
@@ -46,7 +47,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibilit
     check_against_vault,
     check_declared_usage,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    layered_archives,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
@@ -88,6 +93,7 @@ class ArchiveSpec:
             policy.
         host: The task's host. Only the host that has proved possession of a key may add certificates to its archive.
         declined_handovers: By agent ID, a sentence about each agent whose handover was declined.
+        layered_ids: The agents whose shares get the post-quantum layer.
     """
 
     key_owner: str
@@ -95,6 +101,7 @@ class ArchiveSpec:
     find_policy_refusal: Callable[[str | None], ErrorRow | None] | None = None
     host: str = ""
     declined_handovers: Mapping[str, str] = field(default_factory=dict)
+    layered_ids: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -249,7 +256,11 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
         return ArchiveDecision(
             desired.index, row, "refused", _build_not_wrappable_refusal(row["stays_inside"], bool(archives))
         )
-    if own_archives:  # 6
+    if is_kem(desired.facts["algorithm"]):  # 6
+        layer_refusal = layered_archives.find_refusal(spec.groups, spec.layered_ids)
+        if layer_refusal:
+            return ArchiveDecision(desired.index, row, "refused", layer_refusal)
+    if own_archives:  # 7
         return replace(desired, outdated=differences[0])
     return desired
 

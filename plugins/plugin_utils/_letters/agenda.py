@@ -13,8 +13,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PostQuantumLayerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -35,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import find_kem_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
@@ -184,6 +187,7 @@ class _AgendaBuilder:
         """
         changeable = self._select_changeable_revisions()
         differences = change_plan.find_outdated_groups(self._groups, changeable)
+        self._mark_kem_groups(differences)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
@@ -201,6 +205,15 @@ class _AgendaBuilder:
             if step.group:  # only the steps of a resharing name a group
                 self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
+
+    def _mark_kem_groups(self, differences: Sequence[change_plan.OutdatedGroup]) -> None:
+        """Mark the groups with shares of an ML-KEM key. Written-off keys count: agents on a server process them too."""
+        if not differences:
+            return
+        keys = [status.key for status in self._survey.keys.values() if not status.key.is_destroyed]
+        kem_groups = find_kem_groups(key.revisions for key in keys)
+        for difference in differences:
+            difference.needs_layer = get_group_id(difference.group) in kem_groups
 
     def _describe_keys_with_only_old_shares(self) -> list[str]:
         """Return a list with one message if only superseded revisions of some keys can reach a quorum, else none.
@@ -229,7 +242,11 @@ class _AgendaBuilder:
         If all agents have already signed their part, add the controller's step that completes the change instead.
         """
         rounds = ChangeRounds(self._vault, change, self._valid, self.agenda.due_letters)
-        needs_letters = rounds.add_next_letters()
+        try:
+            needs_letters = rounds.add_next_letters()
+        except PostQuantumLayerRefused as error:
+            self.agenda.problems.append(f"The group {change.difference.group.name} cannot be changed: {error}.")
+            return
         if needs_letters:
             return
 

@@ -58,6 +58,16 @@ class DesiredGroup:
             successors[str(departing)] = str(successor) if successor else successor
         return successors
 
+    @property
+    def kem_certificates(self) -> dict[str, str]:
+        """By agent ID, the PEM ML-KEM certificates of the agents who have one."""
+        certificates = {}
+        for agent, option in zip(self.group.agents, self.option["agents"]):
+            certificate = option.get("post_quantum_certificate")
+            if certificate:
+                certificates[agent.agent_id] = certificate
+        return certificates
+
     def has_member(self, agent: RecordedAgent) -> bool:
         """Return whether this recovery group of the inventory includes an agent whom an archive record lists.
 
@@ -95,12 +105,18 @@ class OutdatedGroup:
         group: The group as one of these revisions records it. Its share digests do not apply to the other revisions.
         group_refs: The key ID, revision number and group name of each occurrence of the group.
         is_archived_again: Whether each of these keys also has a revision with the desired group.
+        needs_layer: Whether the group holds shares of an ML-KEM key.
     """
 
     desired: DesiredGroup
     group: RecordedGroup
     group_refs: set[GroupRef] = field(default_factory=set)
     is_archived_again: bool = True
+    needs_layer: bool = False
+
+    def lacks_layer(self, agent: RecordedAgent | RecoveryAgent) -> bool:
+        """Return whether an agent would first need a post-quantum key to be the recipient or the prover."""
+        return self.needs_layer and agent.agent_id not in self.desired.kem_certificates
 
 
 @dataclass(frozen=True)
@@ -404,7 +420,7 @@ def _plan_resharing(difference: OutdatedGroup, lost_ids: Set[str]) -> list[Agent
         return []
 
     provers = [agent for agent in desired.group.agents if desired.option["prover"] in (None, agent.name)]
-    provers.sort(key=lambda agent: agent.name)
+    provers.sort(key=lambda agent: (difference.lacks_layer(agent), agent.name))
     for recipient, prover in product(helpers, provers):
         if recipient.agent_id != prover.agent_id:
             others = [agent for agent in helpers if agent != recipient]
@@ -420,7 +436,14 @@ def _choose_helpers(difference: OutdatedGroup, lost_ids: Set[str]) -> tuple[Reco
     desired = difference.desired
     recipient_name = desired.option["recipient"]
     available = [agent for agent in difference.group.agents if agent.agent_id not in lost_ids]
-    available.sort(key=lambda agent: (agent.name != recipient_name, not desired.has_member(agent), agent.name))
+    available.sort(
+        key=lambda agent: (
+            agent.name != recipient_name,
+            not desired.has_member(agent),
+            difference.lacks_layer(agent),
+            agent.name,
+        )
+    )
 
     staying = [agent for agent in available if desired.has_member(agent) or agent.name == recipient_name]
     if len(desired.group.agents) > 1 and would_reach_quorum(difference.group, staying):

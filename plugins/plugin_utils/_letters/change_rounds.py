@@ -17,7 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, build_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement, post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Step
@@ -99,6 +100,9 @@ class ChangeRounds:
         """Add a letter (a task file) for each recovery agent who must act next in this change of agents.
 
         Return False if all agents have done their part, so that only the controller's final step is left.
+
+        Raises:
+            PostQuantumLayerRefused: The change cannot begin; no letter was added.
         """
         change = self._change
         is_handover = not change.helpers
@@ -112,6 +116,8 @@ class ChangeRounds:
             if any(sent.shares.keys().isdisjoint(same_share) for sent in sent_to.values()):
                 unsent.add(group_ref)
         if unsent:
+            if change.difference.needs_layer:
+                self._require_layers()
             self._add_sender_letters(sender, unsent)
             return True
 
@@ -123,6 +129,24 @@ class ChangeRounds:
         if is_waiting:
             return True
         return self._add_receiver_letter(change.receiver, sent_to[change.receiver], equivalents)
+
+    def _require_layers(self) -> None:
+        """Check that the inventory has the ML-KEM certificates of the agents who will receive shares."""
+        difference = self._change.difference
+        certificates = difference.desired.kem_certificates
+        layer_requirement.check_change(self._replacement, certificates)
+        if not self._change.helpers or difference.group.threshold == 1:
+            return  # nothing is released to a recipient
+        recipient = self._change.helpers[0]
+        if recipient.agent_id in certificates:
+            return
+        if difference.desired.has_member(recipient):
+            layer_requirement.check_receiver("recipient", recipient.name, has_certificate=False)
+        keep = offer(
+            f"Keep {recipient.name} in the group until this change is complete", "keep_agent", agent=recipient.name
+        )
+        remedy = f"{keep}, or have the agents use the playbook reshare or replace_agent with keyops_recipient_file"
+        layer_requirement.refuse_unknown_recipient(remedy)
 
     def _find_groups_with_same_share(self, group_ref: GroupRef) -> set[GroupRef]:
         """Find the revisions of a key's archive record in which the departing recovery agent has the same secret share.
@@ -156,6 +180,9 @@ class ChangeRounds:
             old_group_id = successions.get_group_id(old_group)
             needed = old_group.threshold - 1
         step = replace(self._step, old_group_id=old_group_id)
+        if step.name == "repair" and self._change.difference.needs_layer:  # a resharing has it in new_agents
+            certificates = self._change.difference.desired.kem_certificates
+            step = replace(step, recipient_layer=certificates.get(sender.agent_id, ""))
 
         contributors = self._change.helpers[1:]
         contributions = {

@@ -9,9 +9,12 @@ A name is only a label: an agent who enrols again has two IDs under one name, an
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -19,14 +22,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 class RecordedMembers:
-    """The current and former agents and groups, from one pass over the records. ``names`` maps agent IDs to names."""
+    """The current and former agents and groups, from one pass over the records.
+
+    Attributes:
+        names: The agents' names by ID.
+        kem_groups: By group ID, the groups that hold shares of an ML-KEM key in a current revision.
+    """
 
     def __init__(self, vault: Vault) -> None:
         """Collect the names and IDs of all current and former recovery agents and groups from the archive records."""
         self.names: dict[str, str] = {}
+        self.kem_groups: dict[str, RecordedGroup] = {}
         self._ids_by_name: dict[str, set[str]] = {}
         self._groups: set[str] = set()
-        for valid, _in_use in current_revisions.iterate_valid_and_current(vault):
+        for valid, in_use in current_revisions.iterate_valid_and_current(vault):
+            self.kem_groups.update(find_kem_groups(in_use.values()))
             for _group_ref, group in handovers.list_groups(valid):
                 self._groups.add(group.name)
                 for agent in group.agents:
@@ -60,6 +70,18 @@ class RecordedMembers:
         """Raise AgentUnknown, with the nearest match, unless an archive record has a recovery group with this name."""
         if name not in self._groups:
             raise AgentUnknown(f"{option}: no record in this vault names a group {name!r}{suggest(name, self._groups)}")
+
+
+def find_kem_groups(revision_series: Iterable[Sequence[Record]]) -> dict[str, RecordedGroup]:
+    """Return, by group ID, the groups that hold shares of an ML-KEM key. Each series has the revisions of one key."""
+    groups = {}
+    for revisions in revision_series:
+        if not revisions or not layer_requirement.applies_to(revisions[0]):
+            continue
+        for revision in revisions:
+            for group in revision.groups:
+                groups[get_group_id(group)] = group
+    return groups
 
 
 def require_agent(name: str, recorded: Collection[str]) -> None:

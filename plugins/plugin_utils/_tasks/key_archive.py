@@ -140,14 +140,14 @@ def run(
             reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.in_task)))  # 1
         if new_keys:
             reply = replace(reply, results=_presume_new_keys(params["keys"], reply.results, new_keys))
-        refuse_agent_keys(reply.results, groups)
+        refuse_agent_keys(reply.results, groups, recipients)
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
         policy_warnings = _check_policy(task, usages, groups, layer_warnings)
 
     task, rows = _add_further_keys(task, reply.results, reply.relay.get("identities", ()), absent)
     listed_count = len(rows)
     task, rows = _add_further_keys(task, rows, reply.relay.get("predecessors", ()), absent)
-    refuse_agent_keys(rows[len(reply.results) :], groups)
+    refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
 
     vault_facts = keys_in_vault.read(task.vault, _read_public_keys(rows))  # 2
     record_absent_agents(task, vault_facts.list_latest())
@@ -157,7 +157,9 @@ def run(
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
     unconfirmed = new_agents.read_unconfirmed(task.vault, groups, vault_facts)
     warnings += unconfirmed.warnings
-    spec = ArchiveSpec(params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined)
+    spec = ArchiveSpec(
+        params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined, recipients.keys()
+    )
     if owners:
         key_owners: list[str | None] = [owners[str(row["key_id"])] for row in rows]
     else:
@@ -472,13 +474,17 @@ def _check_policy(
     return policy_enforcement.check_recovery_groups(task.policy, options, usages, groups, layer_warnings)
 
 
-def refuse_agent_keys(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
+def refuse_agent_keys(
+    rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...], recipients: Mapping[str, KemRecipient]
+) -> None:
     """Raise RecoveryGroupError if a key belongs to a recovery agent, who would need that very key to recover it."""
     for group in groups:
         for agent in group.agents:
             purposes = {agent.agent_id: "encryption", agent.signer_id: "signing"}
             if agent.wrapping_certificate:
                 purposes[key_id_of_certificate(agent.wrapping_certificate)] = "wrapping"
+            if agent.agent_id in recipients:
+                purposes[canonical.hash_bytes(recipients[agent.agent_id].public_key)] = "post-quantum"
 
             for row in rows:
                 if row["key_id"] in purposes:

@@ -13,7 +13,7 @@ A killed run can simply be repeated: the keys that it has archived have receipts
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_import as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -44,7 +45,7 @@ class _ListedItem(archive_protocol.KeyItem):
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Archive the keys in a directory of PKCS#12 files, write the CSV report, and return the task's result."""
-    recovery_groups, _recipients, warnings = key_archive.read_groups(task.params)
+    recovery_groups, recipients, warnings = key_archive.read_groups(task.params)
     with import_report.open_report(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
@@ -54,7 +55,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         total = _count_files(plan.relay["groups"])
         done = 0
         for groups in _split_into_batches(plan.relay["groups"]):  # 2
-            rows, batch_warnings = _import_batch(task, plan.relay["state"], groups, recovery_groups)
+            rows, batch_warnings = _import_batch(task, plan.relay["state"], groups, recovery_groups, recipients)
             report.add(rows)
             task.vault.release_memory()
             warnings = list(dict.fromkeys([*warnings, *batch_warnings]))  # each warning once, in order
@@ -95,6 +96,7 @@ def _import_batch(
     state: str,
     groups: list[protocol.FileGroup],
     recovery_groups: tuple[RecoveryGroup, ...],
+    recipients: Mapping[str, KemRecipient],
 ) -> tuple[list[ReportRow], list[str]]:
     """Archive the keys in one batch of PKCS#12 files, and return the rows for the CSV report, and warnings.
 
@@ -103,7 +105,7 @@ def _import_batch(
         groups: The files, grouped so that those with the same key are together.
     """
     facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
-    rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups) for row in facts.results]
+    rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups, recipients) for row in facts.results]
     report_rows = [_build_report_row(row) for row in rows]
     keys = [row for row in rows if "key_id" in row and not row["error"]]
     if not keys:
@@ -187,7 +189,9 @@ def _build_report_row(row: protocol.FactsRow) -> ReportRow:
     return report_row
 
 
-def _reject_agent_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
+def _reject_agent_key(
+    row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...], recipients: Mapping[str, KemRecipient]
+) -> protocol.FactsRow:
     """Return the host's description of a key to import, with an error added if it is a recovery agent's own key.
 
     Such a key would fail the whole batch.
@@ -195,7 +199,7 @@ def _reject_agent_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGro
     if "key_id" not in row:
         return row
     try:
-        key_archive.refuse_agent_keys([row], recovery_groups)
+        key_archive.refuse_agent_keys([row], recovery_groups, recipients)
     except RecoveryGroupError as error:
         message = "it is a recovery agent's own key, which is never archived to their group; remove file and row"
         excluded = row.copy()

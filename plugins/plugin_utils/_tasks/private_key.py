@@ -25,6 +25,7 @@ from typing import cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
     FormatError,
+    PostQuantumLayerRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
@@ -55,8 +56,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] | None = None) -> TaskResult:
+    """Have the host generate, keep, replace or remove its keys, and record the changes in the vault.
+
+    Args:
+        unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
+    """
     for item in task.params["keys"]:
         age_items.check(item)
     writes_vault = task.vault is not None and not task.check_mode
@@ -72,6 +77,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     waived = [item["key"] for item in task.params["keys"] if item["state"] == "absent" and item["destroy_unarchived"]]
     expected = _release_identities(task, waived, expected)
     with task.log.refusals_recorded("provision", []):
+        _refuse_unarchivable(task, expected, unarchivable or {})
         reply, expected = _change_keys(task, expected)  # 2, 3
 
     result = dict(reply.raw)
@@ -125,6 +131,20 @@ def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: 
             failure = {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
             raise HostFailed(failure) from error
     return key_notes.warn_of_reappeared_keys(task.vault, task.host, key_ids)
+
+
+def _refuse_unarchivable(
+    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, reasons: Mapping[str, str]
+) -> None:
+    """Raise PostQuantumLayerRefused if the host would generate a key at one of the locations in ``reasons``."""
+    if not any(item["key"] in reasons for item in task.params["keys"]):
+        return
+    reply, _expected = _call_host(task, expected, {"announce": True})
+    for row in reply.results:
+        if row["key"] in reasons and row["action"] in ("created", "replaced"):
+            raise PostQuantumLayerRefused(
+                f"{row['key']} was not generated, because it could not be archived: {reasons[row['key']]}"
+            )
 
 
 def _change_keys(

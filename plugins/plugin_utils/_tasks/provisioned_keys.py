@@ -30,6 +30,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     PolicyRefused,
@@ -59,6 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
+    layered_archives,
     location_notes,
     lost_keys,
 )
@@ -302,7 +304,8 @@ def run_steps(task: _Task, host: HostPass, fatal_at_first: ErrorClasses = HOST_W
 
 
 def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorClasses, outcome: PassResult) -> None:
-    generated = _run_module(task, host, "private_key", private_key.run, fatal=fatal_at_first)  # 1
+    generate = partial(private_key.run, unarchivable=_find_unarchivable(task, host.items))
+    generated = _run_module(task, host, "private_key", generate, fatal=fatal_at_first)  # 1
     outcome.add("generated", generated)
     if outcome.fatal:
         return
@@ -337,6 +340,17 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     if marked_ids or not task.check_mode:
         again = _run_archive(task, host, new_keys, absent, marked_ids)  # 5
         outcome.add("archived", replace(again, result=pass_results.merge_archives(archived.result, again.result)))
+
+
+def _find_unarchivable(task: _Task, items: ItemsByModule) -> dict[str, str]:
+    """Return, by location, why a new ML-KEM key could not be archived to the task's recovery groups."""
+    kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
+    locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
+    if not locations:
+        return {}
+    groups, recipients, _warnings = key_archive.read_groups(task.params)
+    refusal = layered_archives.find_refusal(groups, recipients.keys())
+    return dict.fromkeys(locations, refusal["message"]) if refusal else {}
 
 
 def _find_marked_for_destruction(

@@ -103,7 +103,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         destroyed_archives.require_none(_find_destroyed(task.vault, key_ids))
         disk_keys = _check_disk_keys(items, archived)
 
-        post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, archived.revisions)
+        requested = {key_id: archived.revisions[key_id] for key_id in key_ids}
+        post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, requested)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair)
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])

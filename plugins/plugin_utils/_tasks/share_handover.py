@@ -15,10 +15,11 @@ import time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import parse_successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, is_affected
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -47,7 +48,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
     """Transfer a recovery agent's secret shares that their successor was not yet sent, and return the task's result."""
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
-    RecordedMembers(task.vault).require_own_keys(task.params["agent"], own_id)
+    members = RecordedMembers(task.vault)
+    members.require_own_keys(task.params["agent"], own_id)
+    if any(is_affected(group, own_id, successor) for group in members.kem_groups.values()):
+        has_certificate = bool(task.params["successor"].get("post_quantum_certificate"))
+        layer_requirement.check_receiver("successor", successor.name, has_certificate)
     already_sent = handovers.find_sent_groups(
         task.vault, paths.handover, to_id=successor.agent_id, signer_id=own_id, replaced_id=own_id, successor=successor
     )

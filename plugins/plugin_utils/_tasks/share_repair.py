@@ -9,6 +9,7 @@ The *recipient* is the agent to whom the others release their shares, and who co
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
@@ -17,16 +18,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options, successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    current_revisions,
+    key_summary,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_RECIPIENT_REMEDY = (
+    "Choose a recipient who has one, and set keyops_recipient_file to their agent.yml (for the module, "
+    "recipient_post_quantum_certificate)"
+)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -55,9 +66,13 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     computes the new agents' shares.
     """
     params = task.params
-    successor, _kem_certificates = change_options.parse_change(params)
-    replacements = _build_replacements(task, successor)
+    successor, kem_certificates = change_options.parse_change(params)
+    members = RecordedMembers(task.vault)
+    replacements = _build_replacements(task, members, successor)
     old_group_id = cast(protocol.LetterOptions, params).get("old_group_id")  # set only by keyops-agent
+    for group_id, group in members.kem_groups.items():
+        if not old_group_id or group_id == old_group_id:
+            _require_layers(params, group, replacements, kem_certificates.keys())
 
     results: list[protocol.Row] = []
     is_pending = False
@@ -96,6 +111,25 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
+def _require_layers(
+    params: protocol.Options, group: RecordedGroup, replacements: list[_Replacement], layered_ids: Collection[str]
+) -> None:
+    """Check, before any share is sent, that the change keeps the post-quantum layer of a group's ML-KEM keys."""
+    certificate = params["recipient_post_quantum_certificate"]
+    agents = {agent.agent_id: agent for agent in group.agents}
+    for replacement in replacements:
+        if not replacement.can_change(group):
+            continue
+        layer_requirement.check_change(replacement.successor, layered_ids)
+        recipient = agents[replacement.recipient_id]
+        if certificate:  # with another agent's, the recipient could not decrypt the released shares
+            stored_shares.read_recipient(
+                certificate, "recipient_post_quantum_certificate", None, recipient.signing_certificate
+            )
+        elif recipient.agent_id != replacement.own_id and recipient.agent_id not in layered_ids:
+            layer_requirement.refuse_unknown_recipient(_RECIPIENT_REMEDY)
+
+
 def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Replacement]) -> str:
     """Return a message on which recovery agents must act if some secret shares could not be sent or computed."""
     awaited: set[str] = set()
@@ -128,14 +162,15 @@ def _select_revisions_with_group(revisions: list[record.Record], group_id: str) 
     return selected
 
 
-def _build_replacements(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Replacement]:
+def _build_replacements(
+    task: ControllerTask[protocol.Options], members: RecordedMembers, successor: Successor | NewGroup
+) -> list[_Replacement]:
     """Return the objects that track the progress of replacing a lost recovery agent or a whole group of agents.
 
     The options name the lost agent and the agent who combines the secret shares. An agent has one ID per encryption
     key, so there is one object for each pair of their IDs. If ``successor`` is a new group, its ID takes the place of
     the lost agent's. All names are checked before any secret share is sent.
     """
-    members = RecordedMembers(task.vault)
     if isinstance(successor, NewGroup):
         members.require_group("new_group", successor.name)
         lost_ids = {successor.agent_id}
@@ -258,14 +293,14 @@ class _Replacement:
 
         These include both this agent and the agent who combines the secret shares.
         """
-        groups = []
-        for group in revision.groups:
-            if not successions.is_affected(group, self.lost_id, self.successor):
-                continue
-            member_ids = {agent.agent_id for agent in group.agents}
-            if self.own_id in member_ids and self.recipient_id in member_ids:
-                groups.append(group)
-        return groups
+        return [group for group in revision.groups if self.can_change(group)]
+
+    def can_change(self, group: RecordedGroup) -> bool:
+        """Return whether the change affects a group that has both this agent and the recipient."""
+        if not successions.is_affected(group, self.lost_id, self.successor):
+            return False
+        member_ids = {agent.agent_id for agent in group.agents}
+        return self.own_id in member_ids and self.recipient_id in member_ids
 
     def read_released(self, revisions: ValidRevisions) -> dict[str, list[str]]:
         """Return the signed messages in which recovery agents sent their secret shares for these archive records.

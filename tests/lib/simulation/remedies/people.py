@@ -45,6 +45,25 @@ def renew_agent(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def add_post_quantum_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Have the agent generate an ML-KEM key; replace one who turns out to have lost their keys."""
+    agent = simulation.world.office.agents[remedy["agent"]]
+    if agent.has_keys:
+        agent.add_post_quantum_key()
+    else:
+        replace_agent(simulation, remedy, failed)
+
+
+@action
+def keep_agent(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Put a departing agent back into the group."""
+    office = simulation.world.office
+    if remedy["agent"] not in office.members:
+        office.members.append(remedy["agent"])
+        office.successors.pop(remedy["agent"], None)
+
+
+@action
 def replace_agent(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Ask the named agent, or else all members, whether they have their keys. Report and replace those who have not."""
     office = simulation.world.office

@@ -41,7 +41,14 @@ def known(*records: Record | RecordProblem, whole: bool = True, signs: bool = Fa
 
 
 def row(**facts: object) -> dict:
-    usual = {"key": "/a.key", "key_id": KEY, "usage": "key_transport", "refusal": None, "receipt": "b" * 64}
+    usual = {
+        "key": "/a.key",
+        "key_id": KEY,
+        "algorithm": "ec-p256",
+        "usage": "key_transport",
+        "refusal": None,
+        "receipt": "b" * 64,
+    }
     return {**usual, "stays_inside": None, "lost": False, **facts}
 
 
