@@ -17,6 +17,7 @@ import socket
 import ssl
 import time
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 
@@ -65,8 +66,15 @@ def find_problem(address: str | None, port: int, server_name: str | None, leaf: 
             continue
         if problem is None:
             return None
-        problems.append(f"{host} port {port} {problem}")
+        problems.append(f"{host} port {port} {problem}{_explain_old_openssl(leaf)}")
     return (problems or unconnected)[0]
+
+
+def _explain_old_openssl(leaf: bytes) -> str:
+    """Return a remedy if Python's OpenSSL cannot see this certificate even on a working server; else ""."""
+    if ssl.OPENSSL_VERSION_INFO >= (3, 5) or _read_key_oid(leaf) not in ML_DSA:
+        return ""
+    return "; this host's Python has an OpenSSL before 3.5, which lacks ML-DSA, so use verify.command instead of port"
 
 
 def is_listening(address: str | None, port: int) -> bool:
@@ -200,9 +208,13 @@ def _split(data: bytes, header_size: int, length_size: int) -> list[tuple[int, b
 
 def _choose_cipher_suites(certificate: bytes) -> str:
     """Return OpenSSL's name for the TLS 1.2 cipher suites that a certificate's key can authenticate."""
+    return "aRSA" if _read_key_oid(certificate) in _RSA_KEYS else "aECDSA"
+
+
+def _read_key_oid(certificate: bytes) -> str:
     public_key, _whole = certificate_parts.read_public_key(certificate)
     algorithm = der.read_sequence(public_key)[0].children()[0]
-    return "aRSA" if der.read_oid(algorithm) in _RSA_KEYS else "aECDSA"
+    return der.read_oid(algorithm)
 
 
 def _describe_certificate(certificate: bytes) -> str:
