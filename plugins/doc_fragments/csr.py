@@ -122,8 +122,9 @@ options:
         type: str
       possession:
         description:
-          - For a key that cannot sign (X25519, X448), signs the CSR with another key of the same owner (RFC 9883). The
-            CSR references that key's certificate. The CA decides whether to accept this statement of possession.
+          - For a key that cannot sign (ML-KEM, X25519, X448), signs the CSR with another key of the same owner
+            (RFC 9883). The CSR references that key's certificate. The CA decides whether to accept this statement of
+            possession. The issuer C(authority) does not need it.
           - The subject of the CSR must match the subject of that certificate.
         type: dict
         suboptions:

@@ -23,9 +23,10 @@ description:
     must match that CSR, or all be omitted.
   - An existing CSR is kept if it matches the options and its signature is valid. Otherwise it is replaced. The task
     fails if the path contains anything other than a CSR.
-  - X25519 and X448 keys cannot sign. Their CSR is signed with another, already certified key of the same owner, as a
-    statement of possession (RFC 9883); see O(keys[].possession). Alternatively, issue the certificate directly from the
-    public key, which M(keyops.lifecycle.private_key_info) returns.
+  - ML-KEM, X25519 and X448 keys cannot sign. Such a key in a file gets an unsigned CSR (RFC 5272), which the issuer
+    C(authority) of M(keyops.lifecycle.key_certificate) accepts after a challenge. For another CA, see
+    O(keys[].possession), or issue the certificate from the public key that M(keyops.lifecycle.private_key_info)
+    returns.
 extends_documentation_fragment:
   - keyops.lifecycle.csr
   - keyops.lifecycle.options.policy
