@@ -46,7 +46,12 @@ from keyops_agent.directory import KEY_KINDS, AgentDirectory
 from keyops_agent.questions import read_question
 
 _PATH = click.Path(resolve_path=True, path_type=Path)
-_DEFAULT_ALGORITHMS = {"encryption": "rsa-3072", "signing": "ec-p256", "wrapping": "rsa-3072"}
+_DEFAULT_ALGORITHMS = {
+    "encryption": "rsa-3072",
+    "signing": "ec-p256",
+    "wrapping": "rsa-3072",
+    "post_quantum": "ml-kem-768",
+}
 _directory_option = click.option(
     "--dir", "chosen", type=_PATH, envvar="KEYOPS_AGENT_DIR", help="Your agent directory. [default: ~/keyops/NAME]"
 )
@@ -381,7 +386,7 @@ def _answer_interactively(
     type=(click.Choice(list(_DEFAULT_ALGORITHMS)), click.Choice(_options.ALGORITHMS)),
     multiple=True,
     metavar="KIND NAME",
-    help="For example: encryption ec-p256.",
+    help="For example: encryption ec-p256, or post_quantum ml-kem-1024.",
 )
 @click.option("--accept-finding", "findings", multiple=True, help="A weakness of the card that you accept.")
 def enrol(
@@ -396,6 +401,8 @@ def enrol(
     from keyops_agent import enrolment  # lazy: with its post-quantum modules, it would add about 140 ms to each answer
 
     check_name(name, "NAME", max_length=50)
+    requested = dict(algorithms)
+    enrolment.check_algorithms(requested)
     path = chosen or Path.home().resolve() / "keyops" / re.sub(r"^\.|/", "_", name)
     settings = _read_key_settings(path)
     agent_dir = AgentDirectory(path, name, _choose_key_locations(path, settings, keys))
@@ -411,16 +418,18 @@ def enrol(
     else:
         key_passphrase = dialogue.ask_passphrase(agent_dir)
     options = agent_dir.build_key_options(key_passphrase, pin)
+    if "post_quantum" in requested:
+        enrolment.require_kem(agent_dir, options, requested["post_quantum"])
 
+    key_algorithms = {kind: settings.get(f"{kind}_algorithm", default) for kind, default in _DEFAULT_ALGORITHMS.items()}
+    key_algorithms.update(requested)
     certificates = [agent_dir.get_file_path(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
     if not all(os.path.exists(certificate) for certificate in certificates):
-        key_algorithms = {
-            kind: settings.get(f"{kind}_algorithm", default) for kind, default in _DEFAULT_ALGORITHMS.items()
-        }
-        key_algorithms.update(algorithms)
         enrolment.generate_keys(agent_dir, options, key_algorithms, findings)
     with KeyRing() as ring:
-        enrolment.certify(agent_dir, dialogue.UnlockedKeyOptions(**options, key_ring=ring), days)
+        unlocked = dialogue.UnlockedKeyOptions(**options, key_ring=ring)
+        enrolment.certify(agent_dir, unlocked, days, kem=key_algorithms["post_quantum"])
+    enrolment.save_added_post_quantum_key(agent_dir)
 
     public_file = enrolment.write_public_file(agent_dir)
     print_lines(f"Send to the officer: {public_file}", "Keep the other files secret, and back them up.")

@@ -16,12 +16,12 @@ from typing import Any, cast
 import yaml
 from cryptography import x509
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     private_key,
 )
 from keyops_agent.dialogue import UnlockedKeyOptions
-from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults, read_yaml
 
 
 class _CertificateOptions(certificates_protocol.Options):
@@ -55,6 +55,51 @@ class _PostQuantumOptions(post_quantum_protocol.Options):
     """The options of agent_post_quantum_key, with the keys that are already loaded."""
 
     key_ring: KeyRing
+
+
+def check_algorithms(algorithms: Mapping[str, str]) -> None:
+    """Raise OptionError unless a recovery agent can use each of these algorithms for its kind of key."""
+    for kind, name in algorithms.items():
+        choices = [choice for choice in _options.ALGORITHMS if _is_suitable(kind, choice)]
+        if name not in choices:
+            raise OptionError(f"--algorithm: an agent's {kind} key cannot be {name}; choose from {', '.join(choices)}")
+
+
+def _is_suitable(kind: str, name: str) -> bool:
+    if kind == "post_quantum":
+        return _algorithms.is_kem(name)
+    algorithm = _algorithms.find_by_name(name)
+    if algorithm is None or not algorithm.for_agents:
+        return False
+    if kind == "wrapping":
+        return algorithm is _algorithms.RSA
+    return bool(algorithm.signature_scheme if kind == "signing" else algorithm.challenge)
+
+
+def require_kem(agent_dir: AgentDirectory, options: AgentKeyOptions, algorithm: str) -> None:
+    """Raise OptionError if enrolment would not leave the agent with an ML-KEM key of at least this strength."""
+    path = agent_dir.keys.get("post_quantum")
+    if not path:
+        raise OptionError("--algorithm: the post-quantum key is omitted; name its file with --key post_quantum PATH")
+    if not os.path.exists(path):
+        return
+    key = post_quantum_keys.read_file(key_files.read_content(path), options["post_quantum_key_passphrase"])
+    mismatch = agent_post_quantum_key.explain_weaker_key(path, key, algorithm)
+    if mismatch:
+        raise OptionError(f"--algorithm: {mismatch}")
+
+
+def save_added_post_quantum_key(agent_dir: AgentDirectory) -> None:
+    """Note the ML-KEM key's path for an agent with a card who had enrolled without such a key."""
+    settings = read_yaml(agent_dir.path / "places.yml")
+    if "post_quantum" in agent_dir.keys and settings.get("keyops_agent_post_quantum_key") == "":
+        settings["keyops_agent_post_quantum_key"] = agent_dir.keys["post_quantum"]
+        _save_settings(agent_dir, settings)
+
+
+def _save_settings(agent_dir: AgentDirectory, settings: Mapping[str, str]) -> None:
+    content = yaml.safe_dump(settings, width=1000).encode()
+    safe_files.replace(safe_files.NewFile(str(agent_dir.path / "places.yml"), content))
 
 
 def generate_keys(
@@ -88,8 +133,7 @@ def generate_keys(
         settings = {f"keyops_agent_{kind}_key": agent_dir.keys.get(kind, "") for kind in KEY_KINDS}
         for kind, algorithm in algorithms.items():
             settings[f"keyops_agent_{kind}_algorithm"] = algorithm
-        content = yaml.safe_dump(settings, width=1000).encode()
-        safe_files.replace(safe_files.NewFile(str(agent_dir.path / "places.yml"), content))
+        _save_settings(agent_dir, settings)
 
 
 def _build_key_item(
@@ -147,11 +191,14 @@ def _build_common_name(agent_dir: AgentDirectory, kind: str) -> str:
     return f"{agent_dir.name} ({kind})"
 
 
-def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, extension: str = "pem") -> None:
+def certify(
+    agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, extension: str = "pem", kem: str = "ml-kem-768"
+) -> None:
     """Issue a recovery agent's missing certificates, valid for ``days``, and generate a missing ML-KEM key.
 
     Args:
         extension: The file name extension of the certificates.
+        kem: The parameter set of a new ML-KEM key.
     """
     wrapping_csr = None
     wrapping_certificate = None
@@ -185,7 +232,7 @@ def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, e
             key=agent_dir.keys["post_quantum"],
             passphrase=options["post_quantum_key_passphrase"],
             certificate=agent_dir.get_file_path("post_quantum", extension),
-            algorithm="ml-kem-768",
+            algorithm=kem,
             required=True,
             signing_key=options["signing_key"],
             signing_key_passphrase=options["signing_key_passphrase"],

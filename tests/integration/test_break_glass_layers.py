@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 import sys
 from pathlib import Path
 
@@ -57,3 +58,33 @@ def test_an_agent_of_each_kind_opens_the_key(
             terminal.run("open share", PLACE=place, AGENT_KEY=scene.agents[place - 1].folder / "encryption.key")
         terminal.run("open key")
         assert "is the key" in terminal.run("check key")
+
+
+@pytest.mark.parametrize("algorithm", ["ml-kem-768", "ml-kem-1024"])
+def test_a_lost_ml_kem_key_decrypts_again(algorithm: str, archived: tuple[story.Scene, str], tmp_path: Path) -> None:
+    program = str(other_openssl.find("3.6"))
+    scene = story.Scene(tmp_path, archived[0].agents)
+    host = scene.machine("mail1")
+
+    def openssl(*arguments: str | Path, stdin: bytes = b"") -> bytes:
+        return subprocess.run([program, *arguments], input=stdin, cwd=tmp_path, capture_output=True, check=True).stdout
+
+    key_id = scene.generate(host, usage="key_transport", algorithm=algorithm)
+    assert scene.archive(host)["changed"]
+    openssl("pkey", "-in", host.folder / "mail.key", "-pubout", "-out", "mail.pub")
+    issuer_key = scene.agents[0].folder / "signing.key"
+    openssl("x509", "-new", "-subj", "/CN=mail", "-key", issuer_key, "-force_pubkey", "mail.pub", "-out", "mail.pem")
+    message = openssl("cms", "-encrypt", "-binary", "-aes-256-gcm", "mail.pem", stdin=b"the minutes")
+    (host.folder / "mail.key").unlink()
+
+    programs = [name for name in PROGRAMS if name != "openssl"]
+    with contextlib.closing(Terminal(tmp_path, [*programs, program], VAULT=scene.vault_path)) as terminal:
+        terminal.run("list")
+        taken = terminal.run("take", KEY_ID=key_id, REVISION=1, GROUP=0)
+        for place, agent in enumerate(scene.agents[:2], 1):
+            terminal.run("take layer off", PLACE=place, POST_QUANTUM_KEY=agent.folder / "post-quantum.key")
+            terminal.run("open share", PLACE=place, AGENT_KEY=agent.folder / "encryption.key")
+        terminal.run("open key")
+        assert "is the key" in terminal.run("check key")
+        recovered = Path(taken.rpartition("taken: ")[2].strip()) / "key.pem"
+        assert openssl("cms", "-decrypt", "-binary", "-inkey", recovered, stdin=message) == b"the minutes"

@@ -17,6 +17,7 @@ import sys
 from functools import partial
 
 import killing
+import other_openssl
 import pytest
 import story
 import tomllib
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
 from keyops_agent import cli, directory, passphrases
 
@@ -66,6 +68,44 @@ def test_enrolling_again_changes_nothing(own):
     assert parse_agent("a group", yaml.safe_load(before["agent.yml"]), times.now()).name == "Müller, Anna"
     assert run(own, "enrol", "Müller, Anna").exit_code == 0 and run(own, "enrol", "ben").exit_code == 1
     assert read_files(own, "*.*") == before
+
+
+@pytest.mark.parametrize(
+    "choice",
+    ["encryption ml-kem-768", "signing ml-dsa-65", "wrapping ec-p256", "encryption ed25519", "post_quantum ml-dsa-87"],
+)
+def test_an_unsuitable_algorithm_is_refused_before_any_file_is_written(tmp_path, choice):
+    result = run(tmp_path / "own", "enrol", "anna", "--algorithm", *choice.split())
+    assert result.exit_code == 1 and "choose from" in result.output
+    assert not (tmp_path / "own").exists()
+
+
+def test_ml_kem_1024_replaces_no_existing_key(own):
+    before = read_files(own, "*.*")
+    result = run(own, "enrol", "Müller, Anna", "--algorithm", "post_quantum", "ml-kem-1024")
+    assert result.exit_code == 1 and "is an ml-kem-768 key" in " ".join(result.output.split())
+    assert read_files(own, "*.*") == before
+
+
+def test_an_omitted_post_quantum_key_is_added_later(own):
+    for path in own.glob("post-quantum.*"):
+        path.unlink()
+    (own / "places.yml").write_text("keyops_agent_post_quantum_key: ''\n")  # as for an agent with a card
+    command = ["enrol", "Müller, Anna", "--algorithm", "post_quantum", "ml-kem-1024"]
+    assert run(own, *command).exit_code == 1
+    assert run(own, *command, "--key", "post_quantum", str(own / "post-quantum.key")).exit_code == 0
+    assert run(own, *command).exit_code == 0
+    certificate = directory.read(own).read_certificate("post_quantum")
+    assert post_quantum_layer.read_recipient(certificate).kem.name == "ml-kem-1024"
+
+
+def test_a_post_quantum_key_in_the_default_form_of_openssl_works(own):
+    (own / "post-quantum.pem").unlink()
+    command = [other_openssl.find("3.6"), "genpkey", "-algorithm", "ML-KEM-1024", "-aes256", "-pass", "stdin"]
+    subprocess.run([*command, "-out", own / "post-quantum.key"], input=OLD.encode(), check=True)
+    assert run(own, "enrol", "Müller, Anna").exit_code == 0
+    passphrases.change(directory.read(own), OLD, NEW)
+    assert run(own, "check", typed=[NEW]).exit_code == 0
 
 
 def test_expired_certificates_are_renewed_for_the_same_keys(own, monkeypatch):

@@ -107,7 +107,10 @@ def check_approval(revision: Record, request_key: bytes) -> None:
 
 
 def _offer_enrolment(names: Collection[str]) -> str:
-    text = "run keyops-agent enrol again, which adds an ML-KEM key and keeps their other keys; use their new agent.yml"
+    text = (
+        "run keyops-agent enrol again (with a card, add --key post_quantum PATH), which adds an ML-KEM key and keeps "
+        "their other keys. Then use their new agent.yml"
+    )
     for name in names:
         offer(text, "add_post_quantum_key", agent=name)
     return text

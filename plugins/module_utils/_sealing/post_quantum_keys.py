@@ -1,10 +1,10 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate, load and serialize ML-KEM keys (FIPS 203).
+"""Generate, load and serialize the ML-KEM keys (FIPS 203) of the post-quantum layer.
 
-A key file holds the key as its seed (RFC 9935), which every library with ML-KEM can read. OpenSSL writes another form
-by default. Only the functions that raise MissingLibrary need a library with ML-KEM.
+Key files are read like a host's (_keys/post_quantum.py), but cryptography 48 is enough for the layer.
+Only the functions that raise MissingLibrary need a library with ML-KEM.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
@@ -20,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
 
 try:
     import cryptography
@@ -39,22 +40,24 @@ class Kem:
     """
 
     name: str
-    oid: str
     public_key_size: int
     ciphertext_size: int
     derivations: tuple[tuple[str, str], ...]
 
+    @property
+    def oid(self) -> str:
+        """The OID of the key type and of the KEM."""
+        return BY_NAME[self.name].oid
+
 
 _HKDF_SHA256 = ("1.2.840.113549.1.9.16.3.28", "SHA256")
 _HKDF_SHA384 = ("1.2.840.113549.1.9.16.3.29", "SHA384")
+#: In ascending order of strength.
 KEMS = (
-    Kem("ml-kem-768", "2.16.840.1.101.3.4.4.2", 1184, 1088, (_HKDF_SHA256,)),
+    Kem("ml-kem-768", 1184, 1088, (_HKDF_SHA256,)),
     # CNSA 2.0 requires SHA-384, but OpenSSL writes SHA-256 for this parameter set too.
-    Kem("ml-kem-1024", "2.16.840.1.101.3.4.4.3", 1568, 1568, (_HKDF_SHA384, _HKDF_SHA256)),
+    Kem("ml-kem-1024", 1568, 1568, (_HKDF_SHA384, _HKDF_SHA256)),
 )
-#: The tag [0], which marks a private key in seed-only form.
-_SEED_TAG = 0x80
-_SEED_SIZE = 64
 
 
 @lru_cache(maxsize=1)
@@ -82,10 +85,8 @@ def generate(algorithm: str) -> Any:
     Raises:
         MissingLibrary: The installed cryptography does not support ML-KEM.
     """
-    mlkem = import_library()
-    class_names = {"ml-kem-768": "MLKEM768PrivateKey", "ml-kem-1024": "MLKEM1024PrivateKey"}
-    key_class = getattr(mlkem, class_names[algorithm])
-    return key_class.generate()
+    import_library()
+    return BY_NAME[algorithm].get_key_class("Private").generate()
 
 
 def read_file(content: bytes, passphrase: str | None) -> Any:
@@ -93,20 +94,20 @@ def read_file(content: bytes, passphrase: str | None) -> Any:
 
     Raises:
         WrongPassphrase: The passphrase does not decrypt the file.
-        KeyUnreadable: The content is not an ML-KEM key in seed-only form.
+        KeyUnreadable: The content is not an ML-KEM key with its seed.
+        HalvesDiffer: The seed and the expanded key are different keys.
         MissingLibrary: The installed cryptography does not support ML-KEM.
     """
     info = key_file.read_pkcs8_fields(content, passphrase)
     if info.algorithm_oid not in [kem.oid for kem in KEMS]:
         raise KeyUnreadable("it is not an ML-KEM-768 or ML-KEM-1024 key")
 
-    seed_header = bytes((_SEED_TAG, _SEED_SIZE))
-    if info.key[:2] != seed_header or len(info.key) != _SEED_SIZE + 2:
-        raise KeyUnreadable(
-            "the ML-KEM key is not in seed-only form. Convert it with OpenSSL 3.5 or later: openssl pkey -in OLD "
-            "-out NEW -aes256 -provparam ml-kem.output_formats=seed-only. If it has no seed, generate a new key"
-        )
-    return load(pkcs8.encode(info))
+    import_library()
+    try:
+        pkcs8.extract_public_key(info)  # validates the key
+    except FormatError as error:
+        raise KeyUnreadable(f"the ML-KEM key is damaged: {error}") from error
+    return load(pkcs8.encode(pkcs8.convert_to_seed_form(info)))
 
 
 def load(private_key_info: bytes) -> Any:
@@ -136,6 +137,25 @@ def encode_public_key(private_key: Any) -> bytes:
     public_key = private_key.public_key()
     spki: bytes = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return spki
+
+
+def read_algorithm_name(private_key: Any) -> str:
+    """Return the parameter set of a private key, such as ``ml-kem-768``."""
+    return identity.read_algorithm_name(encode_public_key(private_key))
+
+
+def is_weaker(name: str, other: str) -> bool:
+    """Return whether the first of two parameter sets has the lower security level."""
+    names = [kem.name for kem in KEMS]
+    return names.index(name) < names.index(other)
+
+
+def advise_new_keys(algorithm: str) -> str:
+    """Return how an agent gets another parameter set. Only a handover gives their existing shares the new layer."""
+    return (
+        f"run keyops-agent enrol NAME --algorithm post_quantum {algorithm} --dir NEW, and keep the old directory. "
+        "With the new agent.yml in the recovery group, the playbook agents has the shares handed over to the new keys"
+    )
 
 
 @lru_cache(maxsize=256)  # every key of a batch has the same few agents

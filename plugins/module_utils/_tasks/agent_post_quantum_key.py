@@ -91,7 +91,18 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
     if new_files and not task.check_mode:
         safe_files.write_new(new_files)
-    return FlowResult(key_row["changed"] or certificate_row["changed"], rows)
+    mismatch = explain_weaker_key(params["key"], key, params["algorithm"])
+    warnings = [f"algorithm: {mismatch}"] if mismatch else []
+    return FlowResult(key_row["changed"] or certificate_row["changed"], rows, warnings=warnings)
+
+
+def explain_weaker_key(path: str, key: Any, algorithm: str) -> str | None:
+    """Return a message with the remedy if an agent's existing key is weaker than ``algorithm``, or else None."""
+    actual = post_quantum_keys.read_algorithm_name(key)
+    if not post_quantum_keys.is_weaker(actual, algorithm):
+        return None
+    remedy = post_quantum_keys.advise_new_keys(algorithm)
+    return f"{path} is an {actual} key, and is kept because shares may be encrypted to it. To change it, {remedy}"
 
 
 def _read_existing_certificate(path: str, content: bytes) -> str:

@@ -7,7 +7,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
@@ -18,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
@@ -61,6 +63,28 @@ def find_past_retention(
         )
         location = f"key of {latest.key_owner}"
         yield Finding(finding_kinds.RETENTION_OVER, location=location, key_id=key_id, detail=detail, subject=key_id)
+
+
+def find_weak_layer_keys(
+    vault: ObservedVault, policy: Policy | None, recovery_groups: Sequence[Mapping[str, Any]]
+) -> Iterator[Finding]:
+    """Yield one finding for each agent whose ML-KEM key is weaker than the policy allows for an archived key."""
+    if policy is None:
+        return
+    violations = {}
+    for usage in sorted({revisions[-1].usage for revisions in vault.records.values()}):
+        for violation in policy_evaluation.evaluate_layer_algorithm(policy, usage, recovery_groups):
+            violations[violation.text] = violation
+
+    for text, violation in violations.items():
+        yield Finding(
+            finding_kinds.POLICY_VIOLATION,
+            location="recovery groups",
+            detail=f"{text}. Rule {violation.rule}: {violation.allowed} (source: {violation.source})",
+            subject=text,
+            severity=violation.severity,
+            remedy=f"To replace that key, {violation.remedy}.",
+        )
 
 
 def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | None) -> Iterator[Finding]:

@@ -313,6 +313,7 @@ def check_recovery_groups(
         violations += policy_evaluation.evaluate_post_quantum_layer(
             policy, usage, classical_agent_counts, without_layer
         )
+        violations += policy_evaluation.evaluate_layer_algorithm(policy, usage, recovery_groups)
     return refuse_violations(("recovery_groups", violation) for violation in violations)
 
 

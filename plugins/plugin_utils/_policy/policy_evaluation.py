@@ -11,10 +11,14 @@ aware datetimes in UTC, owners and groups are names, and modes are numbers. Exte
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
+from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import (
     ANY_EXTENDED_KEY_USAGE,
     EXTENDED_KEY_USAGES,
@@ -211,6 +215,36 @@ def evaluate_post_quantum_layer(
             remedy = "have them run the playbook enrol again, and put their new agent.yml into recovery_groups"
             violations.append(_build_violation(rule, usage, text, remedy))
     return tuple(violations)
+
+
+def evaluate_layer_algorithm(policy: Policy, usage: str | None, groups: Iterable[Mapping[str, Any]]) -> Violations:
+    """Return a violation for each agent in the option ``recovery_groups`` whose ML-KEM key is too weak."""
+    rule = policy.get_rules(usage).get("minimum_layer_algorithm")
+    if rule is None:
+        return ()
+    # Imported here, because the post-quantum modules take about 30 ms to load, and few policies have this rule.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+
+    remedy = f"have the agent {post_quantum_keys.advise_new_keys(rule.value)}"
+    violations = []
+    for name, algorithm in _list_layer_algorithms(groups):
+        if post_quantum_keys.is_weaker(algorithm, rule.value):
+            text = f"the post-quantum key of the agent {name} is {algorithm}"
+            violations.append(_build_violation(rule, usage, text, remedy, "at least"))
+    return tuple(violations)
+
+
+def _list_layer_algorithms(groups: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the parameter set of each agent who has an ML-KEM certificate."""
+    for group in groups:
+        for agent in group.get("agents") or ():
+            try:
+                certificate = pem.read_single_block(str(agent.get("post_quantum_certificate")), pem.CERTIFICATE)
+                algorithm = identity.read_algorithm_name(identity.public_key_of_certificate(certificate))
+            except FormatError:
+                continue  # it is missing, or archiving reports that it is invalid
+            if is_kem(algorithm):
+                yield str(agent.get("name")), algorithm
 
 
 def evaluate_cryptoperiod(policy: Policy, usage: str | None, generated: datetime | None, now: datetime) -> Violations:

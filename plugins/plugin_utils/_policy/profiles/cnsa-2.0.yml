@@ -46,6 +46,11 @@ usages:
       source: *suite
       enforce: false
       note: The archive outlives the algorithms of CNSA 1.0 that seal it. Enforce it when all agents have ML-KEM keys.
+    minimum_layer_algorithm: &layer_algorithm
+      value: ml-kem-1024
+      source: *suite
+      enforce: false
+      note: ML-KEM-768 is not in the suite. Enforce it when all agents have ML-KEM-1024 keys.
   key_agreement:
     algorithms:
       value: [ec-p384]
@@ -55,3 +60,4 @@ usages:
       value: [ec-p384]
       source: *dates
     post_quantum_layer: *layer
+    minimum_layer_algorithm: *layer_algorithm

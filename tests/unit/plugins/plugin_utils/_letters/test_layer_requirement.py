@@ -21,12 +21,14 @@ from renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
+    PolicyRefused,
     PostQuantumLayerRefused,
     RecoveryGroupError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import layered_approvals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings, vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -189,6 +191,28 @@ def test_a_resharing_needs_a_recipient_whom_the_inventory_lists(firm):
         firm.members["office"] = members
         post.converge()
     assert firm.recover(firm.path, "mail1", ["dora", "pia"])
+
+
+def test_an_agent_moves_to_ml_kem_1024_as_their_own_successor(firm):
+    def list_reported():
+        with open_vault({"path": str(firm.path)}, True) as vault:
+            observed = vault_facts.read_vault(vault, ())
+        findings = archive_findings.find_weak_layer_keys(observed, load_policy("cnsa-2.0"), firm.groups())
+        return [finding.subject.split()[-3] for finding in findings]
+
+    assert list_reported() == ["ben", "carl"]
+    policy = {"usages": {"key_transport": {"minimum_layer_algorithm": "ml-kem-1024"}}}
+    with pytest.raises(PolicyRefused, match="carl is ml-kem-768"):
+        firm.scene.archive(firm.scene.machine("mail1"), recovery_groups=firm.groups(), policy=policy)
+    kept = firm.people["carl"].make_post_quantum_key(algorithm="ml-kem-1024")
+    assert not kept["changed"] and "--dir NEW" in kept["warnings"][0]
+
+    firm.people["again/carl"].make_post_quantum_key(algorithm="ml-kem-1024")
+    firm.replace("office", "carl", "again/carl")
+    WatchedPost(firm).converge()
+    assert list_reported() == ["ben"]
+    assert firm.recover(firm.path, "mail1", ["ben", "again/carl"])
+    assert not firm.recover(firm.path, "mail1", ["ben", "carl"])
 
 
 def test_shares_without_the_layer_do_not_accumulate_over_handovers(firm):
