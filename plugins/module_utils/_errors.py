@@ -105,6 +105,11 @@ class FileMissing(FileError):
 class KeyUnreadable(HostError):
     """The file or object at the key reference cannot be read as a private key. It is never overwritten."""
 
+    def __init__(self, message: str, algorithm: str | None = None) -> None:
+        """Set ``algorithm`` only for a post-quantum key that is unsupported here, and not known to be damaged."""
+        super().__init__(message)
+        self.algorithm = algorithm
+
 
 class AlgorithmUnavailable(KeyUnreadable, MissingLibrary):
     """The named machine's cryptography is too old for ML-DSA or ML-KEM. Other keys are not affected."""

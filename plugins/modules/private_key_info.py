@@ -309,7 +309,7 @@ results:
       returned: always
       sample: 4d6a0b0b1ab3f5e3fd0c9a7f3b0d4a0b2e9e4c0a7f6b5d1d2c3b4a5968778695
     algorithm:
-      description: The key's algorithm. V(null) when the key cannot be read.
+      description: The key's algorithm. V(null) for an unreadable key, except an unsupported ML-DSA or ML-KEM key.
       type: str
       returned: always
       sample: rsa-3072

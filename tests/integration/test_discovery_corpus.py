@@ -78,7 +78,7 @@ def test_nothing_else_is_a_private_key(theirs: dict, ours: dict) -> None:
     for row in ours["results"]:
         opened = theirs[Path(row["key"]).name]
         if not opened.keys:
-            newer = row["container"] == "openssh" or str(row["algorithm"]).startswith("ml-dsa")
+            newer = row["container"] == "openssh" or str(row["algorithm"]).startswith(("ml-dsa", "ml-kem"))
             assert row["error"] or newer or "cert-none-key-none" in row["key"], row
 
 

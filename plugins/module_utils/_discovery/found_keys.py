@@ -50,6 +50,11 @@ class FoundKey:
     encrypted_data: bytes = field(default=b"", repr=False)
     is_embedded: bool = False
 
+    @property
+    def is_unsupported(self) -> bool:
+        """Whether it is a post-quantum key whose form, parameter set or library requirement prevents reading it."""
+        return isinstance(self.error, KeyUnreadable) and self.error.algorithm is not None
+
 
 @dataclass(frozen=True)
 class Contents:
@@ -79,6 +84,8 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
     except WrongPassphrase as error:
         return FoundKey(container or _detect_encrypted_format(data), encrypted=True, error=error, encrypted_data=data)
     except KeyUnreadable as error:
+        if error.algorithm:
+            return FoundKey(container or "pkcs8", encrypted=False, error=error)
         return FoundKey(container, encrypted=None, error=error)
 
     container = container or facts.container

@@ -16,8 +16,8 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import Contents, FoundKey, read_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
+    HalvesDiffer,
     KeyUnreadable,
-    WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
@@ -76,7 +76,12 @@ def _decrypt_key(key: FoundKey, passphrase: str) -> Contents | None:
         else:
             # Traditional PEM encryption derives its key with one round of MD5, so the cost is fixed.
             facts = key_file.read_facts(key.encrypted_data, passphrase)
-    except (FormatError, WrongPassphrase, KeyUnreadable, ValueError, TypeError, LookupError):
+    except KeyUnreadable as error:
+        if not error.algorithm and not isinstance(error, HalvesDiffer):
+            return None
+        # The passphrase is right, so the key must not be reported as needing one.
+        return Contents((replace(key, error=error, encrypted_data=b""),))
+    except (FormatError, ValueError, TypeError, LookupError):
         return None
 
     facts = replace(facts, container=key.container or facts.container)

@@ -319,6 +319,8 @@ def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
         return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{hint}"
     if not certificate_choice.is_usable_as_option(found.file_info.path):
         return _UNUSABLE_PATH
+    if found.key.is_unsupported:
+        return str(found.key.error)
     if found.key.facts is None and not found.key.encrypted:
         return f"it cannot be read ({found.key.error}); repair it. It may be the only copy of a key"
     return None
@@ -459,11 +461,14 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
 def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
     """Add to a key's suggested inventory item the options for a CSR that renews the certificate in ``chosen``.
 
-    For a key that can only do key agreement, or RSA below 2048 bits, only a remark is added.
+    For a key that cannot sign, or RSA below 2048 bits, only a remark is added.
     """
     item = proposal.item
     algorithm = evidence.facts.algorithm
-    if _algorithms.can_only_agree(algorithm) or _is_rsa_below_2048_bits(algorithm):
+    if _algorithms.cannot_sign(algorithm):
+        proposal.notes.append(f"{algorithm} cannot sign a CSR; add request only if the issuer authority certifies it")
+        return
+    if _is_rsa_below_2048_bits(algorithm):
         proposal.notes.append(f"no CSR is written for a key of the type {algorithm}, so the item has no request")
         return
 

@@ -34,6 +34,8 @@ RSA = "1.2.840.113549.1.1.1"
 RSASSA_PSS = "1.2.840.113549.1.1.10"
 EC = "1.2.840.10045.2.1"
 DSA = "1.2.840.10040.4.1"
+#: cryptography lacks this parameter set, so its keys are only named.
+ML_KEM_512 = "2.16.840.1.101.3.4.4.1"
 _ED25519 = "1.3.101.112"
 
 
@@ -147,6 +149,8 @@ def _get_algorithm_name(parts: _PublicKeyInfo) -> str:
         return RFC8410_TYPES[oid].name
     if oid == DSA:
         return "dsa"
+    if oid == ML_KEM_512:
+        return "ml-kem-512"
     if oid in POST_QUANTUM_TYPES:
         return POST_QUANTUM_TYPES[oid].name
     return oid

@@ -14,7 +14,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import POST_QUANTUM_TYPES, RFC8410_TYPES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyUnreadable,
+    record_missing_library,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, usage_attribute
 
 try:
@@ -162,6 +166,12 @@ def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 
         return post_quantum.derive_public_key(POST_QUANTUM_TYPES[info.algorithm_oid], info.key)
+    if info.algorithm_oid == identity.ML_KEM_512:
+        raise KeyUnreadable(
+            "ml-kem-512 keys are not supported: keep this file for the data that is encrypted to it, and generate an "
+            "ml-kem-768 or ml-kem-1024 key at another path",
+            "ml-kem-512",
+        )
     raise FormatError(f"private keys of the type {info.algorithm_oid} are not supported")
 
 

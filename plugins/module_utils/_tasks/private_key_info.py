@@ -480,6 +480,8 @@ def _build_key_row(
         row["algorithm"] = key.facts.algorithm
         row["usage"] = key.facts.bound_usage
         row["public_key"] = _encode_public_key_pem(key.facts.public_key)
+    elif isinstance(key.error, KeyUnreadable):
+        row["algorithm"] = key.error.algorithm
 
     if key.file_info:
         row["mode"] = host_search.format_mode(key.file_info)

@@ -116,14 +116,16 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
     findings: list[Finding] = []
     now = settings.audit_time.now
     planner = Planner(all_keys, vault, settings.policy, now, settings.renewal, settings.playbook_dir)
-    context = key_findings.KeyContext(settings.policy, vault, settings.audit_time, planner, signing_key_ids)
+    agent_key_ids = agent_findings.collect_agent_key_ids(vault, settings.recovery_groups)
+    context = key_findings.KeyContext(
+        settings.policy, vault, settings.audit_time, planner, signing_key_ids, agent_key_ids
+    )
     for key, usage in zip(all_keys, usages):
         findings += key_findings.evaluate_key(key, usage, context)
 
     findings += public_keys.contradictions
     findings += _locate_weak_keys(hosts, all_keys, weaknesses, vault)
     findings += fleet_findings.find_copies(all_keys, vault, signing_key_ids)
-    agent_key_ids = agent_findings.collect_agent_key_ids(vault, settings.recovery_groups)
     findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
     findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)

@@ -189,6 +189,11 @@ class ObservedKey:
     kept_as: str | None = None
 
     @property
+    def is_unsupported(self) -> bool:
+        """Whether it is an ML-DSA or ML-KEM key whose host could name its algorithm, but not compute its key ID."""
+        return self.key_id is None and self.algorithm is not None and self.algorithm.startswith("ml-")
+
+    @property
     def on_token(self) -> bool:
         """Whether the key is stored on a PKCS#11 token."""
         return self.location.startswith("pkcs11:")

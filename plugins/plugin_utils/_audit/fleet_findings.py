@@ -100,27 +100,40 @@ def _collect_key_ids(hosts: Sequence[ObservedHost]) -> set[str]:
     return key_ids
 
 
+def _collect_unidentified_algorithms(hosts: Sequence[ObservedHost]) -> set[str]:
+    """Return the algorithms of the post-quantum keys whose key ID is unknown."""
+    algorithms: set[str] = set()
+    for host in hosts:
+        algorithms.update(key.algorithm for key in host.keys if key.algorithm and key.is_unsupported)
+    return algorithms
+
+
 def find_certificates_without_key(
     hosts: Sequence[ObservedHost], agent_key_ids: frozenset[str], vault: ObservedVault | None
 ) -> Iterator[Finding]:
     """Yield a finding for each certificate whose private key is on no host.
 
     The certificates of CAs and recovery agents are skipped, and so are those that this collection keeps on purpose.
+    So is one whose host has an unidentified key of its algorithm, which is a finding already.
     """
     known_key_ids = _collect_key_ids(hosts)
     known_key_ids.update(agent_key_ids)
+    unidentified_in_fleet = _collect_unidentified_algorithms(hosts)
     for host in hosts:
+        unidentified_on_host = _collect_unidentified_algorithms([host])
         for certificate in host.certificates:
             if certificate.kind != "certificate" or certificate.ca:
                 continue
             if not certificate.key_id or certificate.key_id in known_key_ids:
                 continue
             path = kept_files.find_unkept_path(certificate, vault)
-            if path is None:
+            if path is None or certificate.algorithm in unidentified_on_host:
                 continue
 
             subject_name = certificate.subject or "an unnamed subject"
             detail = f"no host has the private key for the certificate of {subject_name}."
+            if certificate.algorithm in unidentified_in_fleet:
+                detail += f" However, it may belong to an {certificate.algorithm} key that could not be read (KL024)."
             remedy = ""
             if vault is not None and certificate.key_id in vault.records:
                 detail += " Its key is archived."

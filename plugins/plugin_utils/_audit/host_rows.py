@@ -28,7 +28,7 @@ _MAX_NAME_LENGTH = 64
 MAX_ITEMS_PER_ROW = 200
 _OID = r"[0-2](?:\.(?:0|[1-9][0-9]{0,9})){2,15}"
 _ALGORITHM = re.compile(
-    rf"rsa(?:ssa-pss)?(?:-[1-9][0-9]{{1,4}})?|dsa|(?:ec-)?{_OID}|"
+    rf"rsa(?:ssa-pss)?(?:-[1-9][0-9]{{1,4}})?|dsa|ml-kem-512|(?:ec-)?{_OID}|"
     r"ec-(?:explicit|p[0-9]{3}|(?:sec[pt]|brainpoolp)[0-9]{3}[kr][12])"
 )
 _ALGORITHM_NAMES = frozenset(_algorithms.BY_NAME)

@@ -82,6 +82,10 @@ _UNREADABLE = {
     AGE_EMBEDDED: _AGE_UNREADABLE,
     TSS2: "If the program that uses it still works, accept this finding.",
 }
+_UNSUPPORTED = (
+    "Follow the advice in the details. Until then, the key cannot be archived or matched with its certificates: keep "
+    "the file, and accept this finding."
+)
 _RESTRICT_CONFIGURATION = (
     "Restrict the file to root and its service; keyops_audit_fix does not change it. Replace the key unless every user "
     "of this host is trusted with it."
@@ -111,6 +115,7 @@ class KeyContext:
         vault: None if there is no vault, in which case archiving is not checked.
         planner: Supplies the remedies that depend on what a rotation would do.
         signing_key_ids: The IDs of the archived keys with evidence that they sign.
+        agent_key_ids: The IDs of the recovery agents' own keys.
         violations_by_key_type: A cache of the policy violations that follow from a key's usage, algorithm and
             protection.
         violations_by_purposes: A cache of the policy violations that follow from a key's usage and what its certificate
@@ -122,6 +127,7 @@ class KeyContext:
     audit_time: AuditTime
     planner: Planner
     signing_key_ids: frozenset[str] = frozenset()
+    agent_key_ids: frozenset[str] = frozenset()
     violations_by_key_type: dict[_KeyType, tuple[Violation, ...]] = field(default_factory=dict)
     violations_by_purposes: dict[_CertificatePurposes, tuple[Violation, ...]] = field(default_factory=dict)
 
@@ -133,7 +139,8 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
         if key.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
             detail = key.error or "its public key cannot be read without a passphrase"
             finding = _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
-            yield replace(finding, remedy=_UNREADABLE.get(key.container or "", ""))
+            remedy = _UNSUPPORTED if key.is_unsupported else _UNREADABLE.get(key.container or "", "")
+            yield replace(finding, remedy=remedy)
         return
 
     if key.key_id not in context.signing_key_ids:
@@ -344,6 +351,8 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
     archived = is_archived(key.key_id, context.vault)
     if archived is None or archived or usage.name not in NONSIGNING:
         return
+    if key.key_id in context.agent_key_ids and not key.declared:
+        return  # The recovery of an agent's key would also reveal that agent's share of every other key.
 
     rule = None
     if context.policy:

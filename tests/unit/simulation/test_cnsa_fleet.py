@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A fleet that is provisioned under the profile cnsa-2.0 passes its audit."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+from unittest import mock
+
+import other_openssl
+from cbom_reader import Cbom
+from ordinary_user import drop_unreadable_ssh_findings
+from simulation.hosts import set_algorithm
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+
+def run(world, playbook, succeeds=True, **variables):
+    world.clock.advance(minutes=1)
+    with mock.patch.dict(os.environ, world.build_environment()):
+        outcome = playbooks.play(world.build_site(), Run(playbook, variables))
+    assert outcome.succeeded == succeeds, outcome.message or outcome.screen
+
+
+def create_ca(world):
+    """Provision a CA's key and CSR, sign its root certificate with OpenSSL, and make it the fleet's issuer."""
+    host = world.add_host()
+    key, csr, certificate = (f"{host.keys_dir}/ca.{suffix}" for suffix in ("key", "csr", "pem"))
+    request = {"path": csr, "subject": "CN=CA", "certificate_authority": True}
+    item = {"key": key, "usage": "certificate_signing", "algorithm": "ml-dsa-87", "request": request, "issuer": False}
+    host.declare("ca", item)
+    run(world, "provision")
+
+    command = ["x509", "-req", "-in", csr, "-key", key, "-copy_extensions", "copy", "-out", certificate]
+    validity = ["-not_before", "20200101000000Z", "-not_after", "20990101000000Z"]
+    subprocess.run([other_openssl.find("3.6"), *command, *validity], check=True, capture_output=True)
+    item["certificate"] = certificate
+    world.variables["keyops_issuer"] = {"authority": {"host": host.name, "key": key, "certificate": certificate}}
+
+
+def provision_fleet(world):
+    world.variables["keyops_policy"] = "cnsa-2.0"
+    for agent in world.office.agents.values():
+        agent.files.make_post_quantum_key(algorithm="ml-kem-1024")
+    create_ca(world)
+    for name in ("api", "mail"):
+        host = world.add_host(name)
+        set_algorithm(host.items[name], is_post_quantum=True, is_strong=True)
+    run(world, "provision")
+
+    run(world, "agents", succeeds=False)  # it waits for their proofs
+    for agent, letter in world.office.list_waiting_letters():
+        world.office.answer(agent, letter)
+    run(world, "agents")
+
+
+def audit(world):
+    """Return the result and the CBOM of an audit that has no finding."""
+    directory = world.desk / "audit"
+    run(world, "audit", keyops_audit_dir=str(directory), keyops_audit_fail_at="never")
+    outcome = json.loads((directory / "audit.json").read_text())
+    assert drop_unreadable_ssh_findings(outcome["findings"]) == []
+    return outcome, Cbom((directory / "cbom.json").read_text())
+
+
+def test_no_finding_before_and_after_a_rotation(simulation):
+    world = simulation.world
+    provision_fleet(world)
+    outcome, cbom = audit(world)
+    assert outcome["policy"] == "cnsa-2.0"
+    keys = {Path(key["place"]).stem: (key["algorithm"], key["archived"]) for key in outcome["keys"]}
+    assert keys == {"ca": ("ml-dsa-87", False), "api": ("ml-dsa-87", False), "mail": ("ml-kem-1024", True)}
+    algorithms = [reference for reference in cbom.by_reference if reference.startswith("algorithm:")]
+    assert algorithms == ["algorithm:ml-dsa-87:signature", "algorithm:ml-kem-1024:kem"]
+
+    key_id = cbom.find("/mail.key")["id"]
+    run(world, "rotate", keyops_rotate_key_ids=[key_id])
+    _outcome, cbom = audit(world)
+    assert cbom.find("/mail.key")["state"] == "active"
+    assert cbom.resolve(f"private-key:{key_id}")["state"] == "deactivated"
