@@ -108,6 +108,7 @@ devices:
   description: By host, the devices of the stolen disk keys. O(found) must have their headers.
   returned: success
   type: dict
+  version_added: 1.1.0
 affected_hosts:
   description: The hosts in O(found) that have a stolen key, or on which a rotation has replaced one.
   returned: success

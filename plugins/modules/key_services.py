@@ -41,6 +41,8 @@ options:
         unless O(vault) shows that it is banned or revoked.
     type: dict
     version_added: 1.1.0
+  vault:
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.key_services
   - keyops.lifecycle.options.state

@@ -112,4 +112,5 @@ def test_options_that_two_roles_share_are_the_same() -> None:
     for role in ROLES:
         specs = yaml.safe_load((ROOT / "roles" / role / "meta" / "argument_specs.yml").read_text())
         for name, option in specs["argument_specs"]["main"]["options"].items():
+            option.pop("version_added", None)  # a role may have gained the option later than another
             assert seen.setdefault(name, option) == option, f"{role}: {name}"

@@ -28,6 +28,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
+        version_added: 1.1.0
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str

@@ -51,6 +51,7 @@ argument_specs:
         description: The file whose LUKS volumes need a disk key (KL046), in addition to those of C(keyops_disks). If empty, none is read.
         type: str
         default: /etc/crypttab
+        version_added: 1.1.0
       keyops_audit_search:
         description: Further suboptions of C(search) of the module private_key_info, such as C(max_seconds).
         type: dict

@@ -50,6 +50,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
+        version_added: 1.1.0
       keyops_receipts:
         description: Directory on the station for one receipt per card, which the owner signs. If empty, no receipts are written.
         type: str

@@ -33,6 +33,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
+        version_added: 1.1.0
       keyops_tokens:
         description:
           - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the

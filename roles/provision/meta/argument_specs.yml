@@ -50,6 +50,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
+        version_added: 1.1.0
       keyops_key_owner:
         description: The person or service that the keys belong to. The default is the host's inventory name.
         type: str
@@ -87,6 +88,7 @@ argument_specs:
           - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
+        version_added: 1.1.0
       keyops_rotation_notify:
         description:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
