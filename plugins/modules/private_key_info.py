@@ -214,6 +214,8 @@ options:
         written in check mode.
     type: bool
     default: false
+  vault:
+    version_added: 1.1.0
 extends_documentation_fragment:
   - keyops.lifecycle.vault
   - keyops.lifecycle.options.state
