@@ -23,8 +23,12 @@ from dataclasses import dataclass, replace
 from itertools import chain, islice, zip_longest
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    OptionError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
@@ -293,7 +297,14 @@ def _load_anchor(der: bytes) -> tuple[x509.Certificate, str]:
 
     Raises:
         OptionError: The public key or the name cannot be read, so no chain could ever end at this anchor.
+        AlgorithmUnavailable: It has an ML-DSA key, and the controller's library is too old.
     """
+    algorithm = _try_reading(lambda: identity.read_algorithm_name(identity.public_key_of_certificate(der)), "")
+    try:
+        post_quantum.require_library(algorithm)
+    except AlgorithmUnavailable as error:
+        raise AlgorithmUnavailable(f"trust_anchors: {error}") from error
+
     certificate = _parse_or_none(x509.load_der_x509_certificate, der)
     name = None
     if certificate:

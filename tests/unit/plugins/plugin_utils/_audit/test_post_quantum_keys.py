@@ -14,6 +14,7 @@ import pytest
 import story
 from cbom_reader import Cbom
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
 
@@ -119,3 +120,12 @@ def test_the_audit_does_not_ask_for_an_archive_of_an_agents_keys(tmp_path, audit
     outcome = audit({"web1": discovering.look(agent.folder)}, recovery_groups=scene.groups())["audit"]
     assert "ml-kem-768" in [key["algorithm"] for key in outcome["keys"]]
     assert [finding for finding in outcome["findings"] if finding["host"]] == []
+
+
+def test_an_old_controller_does_not_call_a_trust_anchor_unreadable(tmp_path, write_key, audit, monkeypatch):
+    write_key("ml-dsa-44", "seed-only", "pem")
+    anchors = [(tmp_path / "etc/a.pem").read_text()]
+    assert audit({}, trust_anchors=anchors)["audit"]["findings"] == []
+    monkeypatch.setattr(post_quantum, "_is_implemented", lambda _algorithm: False)
+    with pytest.raises(AlgorithmUnavailable, match="trust_anchors: ml-dsa-44 keys need cryptography 50"):
+        audit({}, trust_anchors=anchors)
