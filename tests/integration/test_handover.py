@@ -65,16 +65,20 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path) -> None:
 
 def test_the_playbook_replace_agent(tmp_path: Path) -> None:
     office = Office(tmp_path)
-    (lost, helper, recipient), successor = office.scene.agents, office.enrol("berta", False)
+    (lost, helper, recipient), successor = office.scene.agents, office.enrol("berta")
+    recipient.make_post_quantum_key()
+    (tmp_path / "recipient.yml").write_text(json.dumps(recipient.option()))
     (tmp_path / "berta.yml").write_text(json.dumps(successor.option()))
     (tmp_path / "plays").mkdir()
     common = {"keyops_lost_agent": lost.name, "keyops_recipient": recipient.name}
     common.update(keyops_successor_file=str(tmp_path / "berta.yml"), keyops_hand_over_without_asking=True)
     own = ({"keyops_agent": agent.name, "keyops_agent_dir": str(agent.folder)} for agent in (helper, recipient))
     plays = [("replace_agent", {**common, **variables}) for variables in own]
+    plays[0][1]["keyops_recipient_file"] = str(tmp_path / "recipient.yml")
     Controller(tmp_path / "plays").playbooks(office.scene.machine("mail1"), *plays)
     taken = successor.take_over(office.scene.vault_path, lost)
     assert taken["changed"] and not taken.get("failed")
+    assert office.count_handed() == 0  # without the post-quantum layer
 
 
 def write_groups_as_in_the_readme(folder: Path, scene: story.Scene) -> None:

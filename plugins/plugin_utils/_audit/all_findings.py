@@ -152,6 +152,7 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
         findings += archive_findings.find_keys_without_host(vault, host_names, live_key_ids)
         findings += archive_findings.find_outdated_deposits(vault)
         findings += archive_findings.find_keys_without_post_quantum_layer(vault, settings.policy)
+        findings += archive_findings.find_weak_layer_keys(vault, settings.policy, settings.recovery_groups)
         findings += _find_archived_keys_that_sign(signing_evidence, all_keys, vault)
         notes += vault.survey.roster.problems
 

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
@@ -91,6 +92,7 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
     """Yield a finding for each recovery group that can decrypt archived keys without a post-quantum key.
 
     A key counts only if the policy requires post-quantum encryption for it, or the vault already uses such encryption.
+    An ML-KEM key always counts: an agent who runs release 1.0.0 can still send its shares without the layer.
     """
     records_by_group: dict[str, list[Record]] = {}
     severity = ""
@@ -104,7 +106,7 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
         group_name = None
         if vault.unlayered is not None:
             group_name = vault.unlayered.get(key_id)
-        elif is_required:
+        elif is_required or is_kem(latest.algorithm):
             group_name = latest.groups[0].name
         if group_name is None or (key_id, latest.number) in vault.incomplete:
             continue
@@ -114,6 +116,8 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
             severity = rule.severity
 
     for group_name, exposed in records_by_group.items():
+        exposed.sort(key=lambda revision: not is_kem(revision.algorithm))
+        is_urgent = is_kem(exposed[0].algorithm) and severity != "critical"
         examples = ", ".join(f"{revision.host}:{revision.place}" for revision in exposed[:5])
         detail = (
             f"{len(exposed)} of {len(vault.records)} archived keys could be decrypted with the shares in this vault "
@@ -124,7 +128,7 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
             location=f"recovery group {group_name}",
             detail=detail,
             subject=group_name,
-            severity=severity,
+            severity="high" if is_urgent else severity,
         )
 
 

@@ -56,6 +56,15 @@ def test_what_only_rsa_and_ecdh_protect(unlayered, rule, severity):
     assert all("1 of 1 archived keys" in finding.detail and "mail1:/k" in finding.detail for finding in found)
 
 
+@pytest.mark.parametrize("unlayered", [None, {KEY: "office"}])
+def test_an_ml_kem_key_without_the_layer_is_serious_without_a_policy(unlayered):
+    group = RecordedGroup("office", 2, "0" * 32, ())
+    record = Record(KEY, 1, "alice", "key_transport", "ml-kem-768", b"", "mail1", "/k", "", groups=(group,))
+    vault = ObservedVault(records={KEY: (record,)}, unlayered=unlayered)
+    (finding,) = archive_findings.find_keys_without_post_quantum_layer(vault, None)
+    assert finding.severity == "high"
+
+
 @pytest.mark.parametrize("other", [{"live": [KEY]}, {"incomplete": [(KEY, 1)]}], ids=["still in use", "destroyed"])
 def test_what_is_not(other):
     assert find("2016-01-01T00:00:00Z", **other) == []

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shutil
 from types import SimpleNamespace
 from unittest import mock
@@ -27,8 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import layered_approvals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings, vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -195,10 +195,11 @@ def test_a_resharing_needs_a_recipient_whom_the_inventory_lists(firm):
 
 def test_an_agent_moves_to_ml_kem_1024_as_their_own_successor(firm):
     def list_reported():
-        with open_vault({"path": str(firm.path)}, True) as vault:
-            observed = vault_facts.read_vault(vault, ())
-        findings = archive_findings.find_weak_layer_keys(observed, load_policy("cnsa-2.0"), firm.groups())
-        return [finding.subject.split()[-3] for finding in findings]
+        result = firm.controller.run(
+            "fleet_audit", gathered={}, recovery_groups=firm.groups(), policy="cnsa-2.0", weak_keys="off"
+        )
+        details = " ".join(row["detail"] for row in result["audit"]["findings"])
+        return sorted(re.findall(r"agent (\w+) is ml-kem-768", details))
 
     assert list_reported() == ["ben", "carl"]
     policy = {"usages": {"key_transport": {"minimum_layer_algorithm": "ml-kem-1024"}}}
