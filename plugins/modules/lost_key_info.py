@@ -100,6 +100,7 @@ results:
       description:
         - V(sound) if the archived key is present and intact. V(lost) if there is no key.
         - V(other) if a different key is present. V(unreadable) if the file or object cannot be read as an intact key.
+        - V(unsupported) if a post-quantum key is present, and the host's cryptography is too old to read it.
         - V(unknown) if the vault has no key that this host archived from this location.
       type: str
       returned: always

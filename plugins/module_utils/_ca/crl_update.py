@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocat
 
 try:
     from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
 
@@ -134,7 +135,8 @@ class CrlUpdate:
 
         key_ids = {serial: key_id for key_id, serial in self._records.list_issued()}
         for certificate in noted:
-            key_ids[f"{certificate.serial_number:x}"] = identity.key_id_of_public_key(certificate.public_key())
+            key_id = identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
+            key_ids[f"{certificate.serial_number:x}"] = key_id
         for path, entries in earlier.revocations.items():
             count = self.add(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
             if count:

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     importing,
@@ -93,6 +93,7 @@ class DestinationTokens:
             if source.facts is None:
                 return self._plan_missing_key(source, history)
 
+            post_quantum.refuse_on_token(source.facts.algorithm, "keys")
             importing.check_algorithm(source.facts.algorithm)
             self._require_unused_label_and_id(spec, source, token)
             if token.can_copy_objects and source.usage in usages.SIGNING:  # a smart card is not probed (probe.py)

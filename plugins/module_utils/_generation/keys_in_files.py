@@ -144,7 +144,7 @@ class FileStorage:
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
-            post_quantum.require_library(spec.new_algorithm)
+            post_quantum.require_library(spec.new_algorithm, spec.key)
             _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
         _require_matching_private_key(decision)
 

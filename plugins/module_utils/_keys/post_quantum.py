@@ -43,13 +43,18 @@ MINIMUM_VERSION = 50
 _SEED_TAG = 0x80
 
 
-def require_library(name: str) -> None:
-    """Raise AlgorithmUnavailable if the named algorithm is post-quantum, and this machine cannot fully use its keys."""
+def require_library(name: str, subject: str = "") -> None:
+    """Raise AlgorithmUnavailable if the named algorithm is post-quantum, and this machine cannot fully use its keys.
+
+    Args:
+        subject: The key's location or ID, with which the message begins.
+    """
     if not is_post_quantum(name):
         return
     version = int(cryptography.__version__.split(".")[0])
     if version < MINIMUM_VERSION or not _is_implemented(BY_NAME[name]):
-        raise AlgorithmUnavailable(_explain_old_library(name))
+        prefix = f"{subject}: " if subject else ""
+        raise AlgorithmUnavailable(prefix + _explain_old_library(name))
 
 
 def refuse_on_token(name: str, subject: str) -> None:

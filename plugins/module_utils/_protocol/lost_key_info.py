@@ -52,6 +52,8 @@ class InspectRow(TypedDict):
     exists: bool
     key_id: str | None
     problem: str | None
+    #: The problem is the host's library, not the key.
+    needs_library: bool
 
 
 class KeyState(TypedDict):

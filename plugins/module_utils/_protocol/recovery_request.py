@@ -48,6 +48,8 @@ class CreateRequest(TypedDict):
 
     host: str
     post_quantum_key: PostQuantumKeyPair | None
+    #: By key ID, the algorithm of each requested key.
+    algorithms: dict[str, str]
 
 
 class CreateReply(TypedDict):

@@ -9,7 +9,7 @@ A damaged private key is reported as a problem, even if its public key is intact
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
@@ -83,4 +83,11 @@ def _build_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectR
             KeyReader().load_validated(item["key"], item["passphrase"])
         except KeyopsError as error:
             problem = str(error)
-    return {"key": item["key"], "exists": row["exists"], "key_id": row["key_id"], "problem": problem}
+    needs_library = row["error"] is not None and row["error"]["class"] == AlgorithmUnavailable.__name__
+    return {
+        "key": item["key"],
+        "exists": row["exists"],
+        "key_id": row["key_id"],
+        "problem": problem,
+        "needs_library": needs_library,
+    }

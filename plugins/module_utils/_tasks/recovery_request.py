@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     FormatError,
     KeyNotFound,
     OptionError,
@@ -32,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
@@ -60,12 +61,30 @@ except ImportError as error:
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Create and sign a request to recover archived keys onto this host, or return an equivalent pending one."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    _check_algorithms(task)
     try:
         return _create_or_reuse_request(task, state_dir)
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
         _predictions.raise_unless_check_mode(error)
         _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
         return _build_result(None, "", True, state_dir, [])
+
+
+def _check_algorithms(task: HostTask[protocol.Options]) -> None:
+    """Refuse a key that this host or its token could not recover, before the agents are asked for it."""
+    algorithms = task.read_relay(protocol.CREATE).get("algorithms", {})
+    for item in task.params["keys"] or []:
+        algorithm = algorithms.get(item["key_id"], "")
+        subject = f"key {item['key_id'][:16]}..."
+        if item["key"] and reference.is_token(item["key"]):
+            post_quantum.refuse_on_token(algorithm, subject)
+        try:
+            post_quantum.require_library(algorithm, subject)
+        except AlgorithmUnavailable as error:
+            raise AlgorithmUnavailable(
+                f"{error}. The request was not created. To recover only the other keys, run the playbook request with "
+                "keyops_request_places or keyops_request_key_ids"
+            ) from error
 
 
 def _create_or_reuse_request(

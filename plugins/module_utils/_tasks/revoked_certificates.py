@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocat
 
 try:
     from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
 
@@ -161,8 +162,8 @@ def build_row(der: bytes, state: str, problem: str | None = None, changed: bool 
 
 
 def _read_key_id(certificate: x509.Certificate) -> str:
-    """Return the SHA-256 digest of the certificate's public key, in hexadecimal."""
-    return identity.key_id_of_public_key(certificate.public_key())
+    """Return the SHA-256 digest of the certificate's public key, even if the library does not know its type."""
+    return identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
 
 
 def _revoke(

@@ -22,7 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_import_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -56,7 +55,6 @@ class KeyToImport:
 
 def check_algorithm(algorithm: str) -> None:
     """Raise AlgorithmError unless keys of this algorithm can be imported into a token."""
-    post_quantum.refuse_on_token(algorithm, "keys")
     if algorithm not in ("rsa-2048", "rsa-3072", "rsa-4096", "ec-p256", "ec-p384", "ec-p521"):
         raise AlgorithmError(
             f"keys of the type {algorithm} cannot be imported into a token; RSA, P-256, P-384 and P-521 are supported"

@@ -148,7 +148,7 @@ def find_proven_by(vault: Vault, key_ids: Iterable[str], host: str) -> set[str]:
     """Return the given key IDs that a host has registered with a valid proof. Other hosts' proofs are not verified."""
     proven = set()
     for key_id, content in _read_entries(vault, key_ids).items():
-        if _read_claimed_host(content) == host and _has_valid_proof(key_id, content):
+        if _read_claim(content, "host") == host and _has_valid_proof(key_id, content):
             proven.add(key_id)
     return proven
 
@@ -163,12 +163,17 @@ def find_hosts_with_proof(vault: Vault, key_ids: Iterable[str]) -> set[str]:
     return hosts
 
 
-def _read_claimed_host(content: bytes) -> str | None:
-    """Return the host that an unverified entry names, or None if the entry is malformed."""
+def read_claimed_algorithms(vault: Vault, key_ids: Iterable[str]) -> set[str]:
+    """Return the algorithms that the entries of these keys name, without verifying them."""
+    return {_read_claim(content, "algorithm") for content in _read_entries(vault, key_ids).values()}
+
+
+def _read_claim(content: bytes, member: str) -> str:
+    """Return a member of an unverified entry, or "" if the entry is malformed."""
     try:
-        return str(canonical.load_object(content, VERSION, _FIELDS)["host"])
+        return str(canonical.load_object(content, VERSION, _FIELDS)[member])
     except FormatError:
-        return None
+        return ""
 
 
 def find_location(vault: Vault, key_id: str) -> str:

@@ -133,8 +133,11 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
             f"the library cryptography cannot verify the algorithm of a CA at {mount}, so it is unknown whether that "
             "engine has issued the certificate; upgrade the library on the controller"
         ) from error
-    except ValueError as error:
-        raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
+    except ValueError as error:  # older versions raise this for an unknown algorithm, too
+        raise VaultError(
+            f"the PKI engine at {mount} has a malformed CA certificate; check its issuers. If one has an ML-DSA key, "
+            "upgrade cryptography on the controller instead"
+        ) from error
 
 
 def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, Any]:

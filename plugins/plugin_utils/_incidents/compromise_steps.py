@@ -74,6 +74,17 @@ def list_for_hosts(searches: Mapping[str, SearchResult], key_ids: set[str], only
         yield offer(f"Fix the failure on {', '.join(failed)}, and run this again.", "repeat")
 
 
+def list_for_old_libraries(searches: Mapping[str, SearchResult]) -> list[str]:
+    """Return a step for each host that has post-quantum keys, but cannot tell whether one of them is stolen."""
+    steps = []
+    for host, search in searches.items():
+        problems = [key.library_problem for key in search.keys if key.library_problem]
+        if problems:
+            repeat = offer("Then run this again", "repeat")
+            steps.append(f"{host} may have the stolen key, but cannot identify {problems[0]}. {repeat}.")
+    return steps
+
+
 def _select_whole_files(searches: Mapping[str, SearchResult]) -> dict[str, SearchResult]:
     """Return the searches with only the keys that have a file to themselves."""
     selected = {}

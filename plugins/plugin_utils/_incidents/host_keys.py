@@ -11,7 +11,12 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    OptionError,
+    RecoveryError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
@@ -112,6 +117,7 @@ class SearchRow(TypedDict, total=False):
     encrypted: object
     usage: object
     evidence: object
+    error: object
 
 
 @dataclass(frozen=True)
@@ -134,6 +140,14 @@ class FoundKey:
         if self.row.get("part") is not None or self.row.get("embedded") or age_locations.is_identity(self.path):
             return True
         return self.row.get("container") in IN_CONFIGURATION
+
+    @property
+    def library_problem(self) -> str | None:
+        """Why the host's library cannot read this post-quantum key, with the remedy; None for any other key."""
+        error = self.row.get("error")
+        if not isinstance(error, Mapping) or error.get("class") != AlgorithmUnavailable.__name__:
+            return None
+        return escape_controls(f"{self.path}: {_collapse_whitespace(error.get('message'))[:1000]}")
 
     @property
     def evidence(self) -> Mapping[str, object]:

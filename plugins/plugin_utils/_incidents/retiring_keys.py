@@ -199,7 +199,9 @@ def require_recoverable(
     removals = [_build_removal(item) for item in keys if item.key.key_id and item.key.row]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
     for item in keys:
-        if not item.is_readable:
+        if item.key.library_problem:
+            refusals.append(NotArchivedRefused(item.key.library_problem))
+        elif not item.is_readable:
             move = offer("move the file away, and keep it", "move_file", path=item.key.path)
             remedy = f"Give its passphrase in keyops_keys; or {move}: it may be the only copy"
             refusals.append(NotArchivedRefused(f"{escape_controls(item.key.path)}: it cannot be read. {remedy}"))

@@ -23,9 +23,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -389,6 +390,9 @@ def _list_remaining_steps(
     """
     steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
     steps += compromise_steps.list_for_hosts(searches, key_ids, _find_only_copies(survey, key_ids, searches))
+    upgrades = compromise_steps.list_for_old_libraries(searches)
+    if upgrades and (unknown or _has_post_quantum_key(task, survey, key_ids)):
+        steps += upgrades
 
     compromised_agents = []
     for agent in survey.roster.agents:
@@ -405,6 +409,17 @@ def _list_remaining_steps(
         names = [explanations.format_key_name(key) for key in needed if not key.is_destroyed]
         steps.append(compromise_steps.explain_rebuilding(host, names))
     return steps
+
+
+def _has_post_quantum_key(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> bool:
+    """Return whether the signing register, the archive or a certificate shows one of these keys to be post-quantum."""
+    algorithms = signing_register.read_claimed_algorithms(task.vault, key_ids)
+    for key_id in key_ids & survey.keys.keys():
+        algorithms.update(record.algorithm for record in survey.keys[key_id].key.revisions)
+    for certificate in key_notes.read_certificates(task.vault, key_ids):
+        public_key = identity.public_key_of_certificate(certificate.der)
+        algorithms.add(identity.read_algorithm_name(public_key))
+    return any(map(is_post_quantum, algorithms))
 
 
 def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]) -> set[str]:

@@ -53,7 +53,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     not_lost = set()
     for location, row in zip(locations, reply.results):
         normalized = location_notes.normalize(location)
-        if _classify_location(expected.get(normalized), row) not in ("lost", "unreadable"):
+        if _classify_location(expected.get(normalized), row) not in ("lost", "unreadable", "unsupported"):
             not_lost.add(normalized)
     history: dict[str, list[str]] = {}
     if has_requested_locations and not_lost:
@@ -168,7 +168,7 @@ def _explain_request_problem(
 def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> str | None:
     """Return why the host will lack archived keys even after its lost keys are restored, or None."""
     named = [row for row in rows if row["named"]]
-    blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable")]
+    blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
     if blocked:
         return f"Not restored: {'; '.join(blocked[:_MAX_NAMED_KEYS])}"
     if named or has_request or not any(row["state"] == "lost" for row in rows):
@@ -249,13 +249,15 @@ def _expand_identity_files(locations: Iterable[str], expected: Mapping[str, str]
 def _classify_location(key_id: str | None, row: protocol.InspectRow) -> str:
     """Compare what the host found at a key's path or URI with ``key_id``, the archived key that should be there.
 
-    Return ``unknown`` (no key is expected), ``lost``, ``unreadable``, ``other`` (a different key) or ``sound``
-    (intact).
+    Return ``unknown`` (no key is expected), ``lost``, ``unreadable``, ``unsupported`` (by the host's library),
+    ``other`` (a different key) or ``sound`` (intact).
     """
     if key_id is None:
         return "unknown"
     if not row["exists"]:
         return "lost"
+    if row["needs_library"]:
+        return "unsupported"
     if row["problem"] or not row["key_id"]:
         return "unreadable"
     if row["key_id"] != key_id:
@@ -308,6 +310,7 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
         "lost": f"is lost. The vault has {key}",
         "sound": f"is already present and intact: {key}",
         "other": f"holds a different key, which is never overwritten; {move}: {key}",
+        "unsupported": f"is present, but cannot be checked: {row['problem']}",
         "unreadable": f"cannot be read ({row['problem']}); {move}: {key}",
     }
     text = f"{row['key']} {texts_by_state[row['state']]}"

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
@@ -64,6 +65,8 @@ def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] 
     """
     for item in task.params["keys"]:
         age_items.check(item)
+        if task.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession
+            post_quantum.require_library(item["algorithm"] or "", item["key"])
     writes_vault = task.vault is not None and not task.check_mode
     if writes_vault:
         task.vault.require_writable()  # 1

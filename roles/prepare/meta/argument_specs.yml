@@ -49,7 +49,7 @@ argument_specs:
         description:
           - Whether the host works with ML-DSA or ML-KEM keys. The default is true if an item of C(keyops_keys) has such an
             C(algorithm).
-          - Set it for a host that only certifies, imports or recovers such keys, or whose CA has an ML-DSA key.
+          - Set it for a host that only certifies, imports or recovers such keys, such as a CA's host.
         type: bool
         version_added: 1.1.0
       keyops_token_packages:

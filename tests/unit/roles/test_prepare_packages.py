@@ -17,6 +17,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.post_quantum import MINIMUM_VERSION
+
 CHECKOUT = Path(__file__).resolve().parents[3]
 MANAGER = """
 import json
@@ -33,6 +35,13 @@ LIBRARIES = {
     "apk": ["py3-cryptography", "py3-pycryptodomex"],
 }
 TOKENS = {"keyops_has_tokens": True, "keyops_system_python": sys.executable, "keyops_token_python": sys.executable}
+POST_QUANTUM = {
+    "keyops_system_python": sys.executable,
+    "keyops_keys": [{"key": "/a.key", "algorithm": "ml-dsa-44", "passphrase": "{{ unavailable }}"}],
+}
+#: It runs modules, but fails the probe and has no pip.
+OLD_PYTHON = "{{ inventory_dir }}/old-python"
+WITH_OLD_PYTHON = {**POST_QUANTUM, "ansible_python_interpreter": OLD_PYTHON}
 #: The role schedule, as far as its packages: the missing one ends it before it installs anything.
 JOBS = {
     "role": "schedule",
@@ -51,6 +60,13 @@ HOSTS: dict[str, tuple[str, dict, list[str] | str]] = {
     # keyops_efs is accepted, and nothing more is needed.
     "zypper": ("zypper", {"keyops_efs": "yes", "keyops_has_tokens": "false"}, LIBRARIES["zypper"]),
     "tokens": ("apk", TOKENS, [*LIBRARIES["apk"], "softhsm", "opensc"]),
+    "new-library": ("apt", POST_QUANTUM, LIBRARIES["apt"]),
+    "old-library": (
+        "apt",
+        {**WITH_OLD_PYTHON, "keyops_token_python": sys.executable},
+        [*LIBRARIES["apt"], "python3-venv"],
+    ),
+    "no-wheel": ("dnf", {**WITH_OLD_PYTHON, "keyops_token_python": OLD_PYTHON}, "Set keyops_package_index"),
     "cron": ("dnf", JOBS, "no package absent"),
     "old-systemd": ("dnf", TIMERS, "this host has systemd 239"),
     "own": ("pacman", {"keyops_packages": ["python-cryptography"]}, ["python-cryptography"]),
@@ -69,6 +85,8 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
         (folder / "library" / f"{name}.py").write_text(MANAGER)
     (folder / "systemd-analyze").write_text("#!/bin/sh\necho 'systemd 239 (239-82.el8)'\n")
     (folder / "systemd-analyze").chmod(0o700)
+    (folder / "old-python").write_text(f'#!/bin/sh\n[ $# -lt 2 ] && exec {sys.executable} "$@"\n')
+    (folder / "old-python").chmod(0o700)
     common = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "ansible_become": False}
     hosts = {}
     for name, (manager, variables, _expected) in HOSTS.items():
@@ -93,6 +111,8 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
     for status, name, result in RESULT.findall(done.stdout):
         results[name].append({**json.loads(result), "failed": status == "fatal"})
     assert all(results.values()), done.stdout + done.stderr
+    for name in re.findall(r"post-quantum keys on (\S+), set ansible_python_interpreter", done.stdout):
+        results[name].append({"failed": False, "names_interpreter": True})
     return results
 
 
@@ -116,3 +136,14 @@ def test_the_other_distributions_names() -> None:
 
 def test_cron_is_cronie_outside_debian(played: dict[str, list[dict]]) -> None:
     assert played["cron"][-1]["asked"] == ["cronie", "absent"]
+
+
+def test_only_a_host_with_an_old_library_is_told_to_change_its_interpreter(played: dict[str, list[dict]]) -> None:
+    assert [name for name in HOSTS if "names_interpreter" in played[name][-1]] == ["old-library"]
+
+
+def test_the_installed_cryptography_is_one_that_the_modules_accept() -> None:
+    variables = yaml.safe_load((CHECKOUT / "roles/prepare/vars/main.yml").read_text())
+    (limit,) = re.findall(r"cryptography>=.*,(<\d+)", (CHECKOUT / "requirements.txt").read_text())
+    assert variables["__keyops_post_quantum_library"] == f"cryptography>={MINIMUM_VERSION},{limit}"
+    assert f"< {MINIMUM_VERSION})" in variables["__keyops_post_quantum_probe"]

@@ -15,6 +15,7 @@ import subprocess
 from pathlib import Path
 
 import authorities
+import other_openssl
 import pytest
 import story
 from authorities import CaFiles, authority, verify_with_openssl
@@ -91,6 +92,16 @@ def test_only_the_revoked_certificate_is_rejected(ca: CaFiles) -> None:
     assert story.openssl("crl", "-inform", "DER", "-in", find_crl(ca).with_suffix(".der")) == find_crl(ca).read_bytes()
     again = revoke(ca, web)
     assert states(again) == [("revoked", False)] and not again.changed
+
+
+def test_a_certificate_is_revoked_even_if_the_library_does_not_know_its_key_type(ca: CaFiles, tmp_path: Path) -> None:
+    openssl = str(other_openssl.find("3.6"))
+    public_key = tmp_path / "public.pem"
+    subprocess.check_output([openssl, "genpkey", "-algorithm", "ML-KEM-512", "-outpubkey", str(public_key)])
+    command = [openssl, "x509", "-new", "-subj", "/CN=mail", "-force_pubkey", str(public_key)]
+    certificate = subprocess.check_output([*command, "-CA", str(ca.certificate), "-CAkey", str(ca.key)], text=True)
+    assert states(revoke(ca, certificate, issue(ca, request(ca)))) == [("revoked", True)] * 2
+    assert show_crl(ca, "-text").count("Serial Number") == 2
 
 
 def test_the_signature_decides_whose_certificate_it_is(ca: CaFiles, tmp_path: Path) -> None:

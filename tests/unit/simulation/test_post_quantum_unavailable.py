@@ -1,0 +1,124 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Post-quantum keys where they cannot be used: with a library that lacks the algorithms, and on tokens."""
+
+import os
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from simulation import hosts
+from simulation.player import modules, playbooks
+from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+
+TOKEN = "pkcs11:token=anna;object=mail?module-path=/nonexistent/module.so"
+NOT_ON_TOKENS = "keys are not supported on PKCS#11 tokens and smart cards"
+
+
+@pytest.fixture(name="host")
+def _host(simulation):
+    simulation.world.office.add_post_quantum_keys()
+    host = simulation.world.add_host("classical", "classical-files")
+    for name in ("dsa", "kem-files"):
+        item = host.add_item(name)
+        hosts.set_algorithm(item, is_post_quantum=True)
+        del item["request"], item["certificate"]
+        item["issuer"] = False
+    return host
+
+
+@pytest.fixture(name="key_ids")
+def _key_ids(simulation, host):
+    """Provision the host, and return its key IDs by name."""
+    assert simulation.run(Run("provision")).succeeded
+    return {Path(copy.path).stem: copy.key.key_id for copy in simulation.state.copies}
+
+
+def play(simulation, run, old=None):
+    """Run a playbook while the library of the ``host`` or of the ``controller`` lacks the algorithms."""
+    run_on_host = modules._run_on_host
+
+    def run_with_host_library(*arguments):
+        with mock.patch.object(post_quantum, "_is_implemented", return_value=old != "host"):
+            return run_on_host(*arguments)
+
+    with (
+        mock.patch.dict(os.environ, simulation.world.build_environment()),
+        mock.patch.object(modules, "_run_on_host", run_with_host_library),
+        mock.patch.object(post_quantum, "_is_implemented", return_value=old != "controller"),
+    ):
+        return playbooks.play(simulation.world.build_site(), run)
+
+
+def assert_asks_for_library(outcome):
+    assert "need cryptography 50" in outcome.message
+    assert f" on {os.uname().nodename} has " in outcome.message
+    assert {remedy["action"] for remedy in outcome.remedies}.isdisjoint({"move_file", "remove_file", "restore_file"})
+
+
+def list_keys(host):
+    return sorted(path.stem for path in host.keys_dir.glob("*.key"))
+
+
+@pytest.mark.parametrize("old", ["host", "controller"])
+def test_only_the_other_keys_are_provisioned(simulation, host, old):
+    for check_mode in (True, False):
+        outcome = play(simulation, Run("provision", check_mode=check_mode), old)
+        assert_asks_for_library(outcome)
+        assert "dsa.key" in outcome.message and "kem-files.key" in outcome.message
+    assert list_keys(host) == ["classical", "classical-files"]
+    assert (host.keys_dir / "classical-files.pem").exists()
+    assert play(simulation, Run("provision")).succeeded
+
+
+def test_a_compromise_is_unfinished_while_a_host_cannot_identify_the_key(simulation, key_ids):
+    def report(name):
+        return Run("compromise", {"keyops_compromised_keys": [key_ids[name]], "keyops_reason": name})
+
+    assert play(simulation, report("classical"), "host").succeeded
+    for name in ("dsa", "kem-files"):
+        assert_asks_for_library(play(simulation, report(name), "host"))
+        assert play(simulation, report(name)).succeeded
+
+
+def test_a_retirement_overlooks_no_key(simulation, host, key_ids):
+    for old in ("host", "controller"):
+        retirement = Run("retire_host", {"keyops_host": host.name, "keyops_reason": "replaced"})
+        assert_asks_for_library(play(simulation, retirement, old))
+        assert list_keys(host) == sorted(host.items)
+
+    other = simulation.world.add_host("other")
+    assert play(simulation, Run("provision", limit=other.name), "controller").succeeded
+    retirement = Run("retire_host", {"keyops_host": other.name, "keyops_reason": "replaced"})
+    assert play(simulation, retirement, "controller").succeeded
+
+
+def test_agents_are_not_asked_for_a_key_that_cannot_be_recovered(simulation, host, key_ids):
+    restoration = Run("restore_host", {"keyops_host": host.name})
+    assert_asks_for_library(play(simulation, restoration, "host"))
+
+    for name in ("kem-files", "classical-files"):
+        os.unlink(host.items[name]["key"])
+    outcome = play(simulation, restoration, "host")
+    assert_asks_for_library(outcome)
+    assert "The request was not created" in outcome.message
+
+    variables = {"keyops_host": host.name, "keyops_reason": "lost"}
+    into_token = {"keyops_request_keys": [{"key_id": key_ids["kem-files"], "key": TOKEN, "pin": "123456"}]}
+    assert NOT_ON_TOKENS in play(simulation, Run("request", variables | into_token)).message
+    others = {"keyops_request_places": [host.items["classical-files"]["key"]]}
+    assert play(simulation, Run("request", variables | others), "host").succeeded
+
+
+def test_no_key_is_generated_for_a_token(simulation, host):
+    keys = [{"key": host.items["kem-files"]["key"]}]
+    host.variables["keyops_exports"] = [{"dest": TOKEN, "format": "token", "pin": "123456", "keys": keys}]
+    assert NOT_ON_TOKENS in play(simulation, Run("issue_cards")).message
+
+    host.items["dsa"].update(key=TOKEN, pin="123456")
+    assert NOT_ON_TOKENS in play(simulation, Run("provision")).message
+    assert list_keys(host) == []
