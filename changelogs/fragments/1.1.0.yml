@@ -29,8 +29,8 @@ breaking_changes:
     retention, delivery and ``compromise`` remove the key and its predecessors without an archive.
   - >-
     Upgrade step 2 - upgrade all controllers of a vault together, including CI jobs. Release 1.0.0 does not maintain the new notes about
-    shared keys, and cannot read all of a CA's new records. Send the agents the new ``keyops-agent``, which they need for the letter about a
-    lost quorum. They keep their keys.
+    shared keys, and cannot read all of a CA's new records. Send the agents the new ``keyops-agent``, which they need for ML-KEM keys and
+    for the letter about a lost quorum. They keep their keys.
   - >-
     Upgrade step 3 - with a vault server, run the playbook ``vault``. It updates the recovery instructions, and grants the rights that disk
     keys and the rebuilding of a PKI engine's CRL require. Existing logins stay valid.
