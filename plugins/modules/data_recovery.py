@@ -19,8 +19,8 @@ description:
     the module. Missing directories are created with mode V(0700).
   - Everything that cannot be decrypted is listed with its reason, and stays encrypted in the output of a mailbox. The
     rest is decrypted.
-  - Supports CMS with RSA PKCS#1 v1.5, RSA-OAEP and ECDH; AES in CBC, GCM and CCM, ChaCha20-Poly1305, 3DES, Camellia,
-    and RC2 and DES where PyCryptodome is installed. DER, BER and PEM.
+  - Supports CMS with RSA PKCS#1 v1.5, RSA-OAEP, ECDH and ML-KEM; AES in CBC, GCM and CCM, ChaCha20-Poly1305, 3DES,
+    Camellia, and RC2 and DES where PyCryptodome is installed. DER, BER and PEM.
 options:
   keys:
     description:

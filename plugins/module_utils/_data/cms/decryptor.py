@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_agreement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_agreement, key_encapsulation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
     FormatError,
@@ -42,6 +42,7 @@ except ImportError as error:
 RSA_PKCS1 = "RSA PKCS#1 v1.5"
 RSA_OAEP = "RSA-OAEP"
 ECDH = "ECDH"
+ML_KEM = "ML-KEM"
 _SUBJECT_KEY_IDENTIFIER = "2.5.29.14"
 
 
@@ -68,12 +69,13 @@ class EncryptedKey:
 
     Attributes:
         recipient: The recipient identifier.
-        scheme: RSA_PKCS1, RSA_OAEP or ECDH.
-        ciphertext: The encrypted (RSA) or wrapped (ECDH) key.
+        scheme: RSA_PKCS1, RSA_OAEP, ECDH or ML_KEM.
+        ciphertext: The encrypted (RSA) or wrapped (ECDH, ML-KEM) key.
         hash_name: The hash algorithm of RSA-OAEP, named as in ``hashlib``.
         mask_hash_name: The hash algorithm of RSA-OAEP's mask generation function.
         label: The label of RSA-OAEP.
         agreement: The parameters of ECDH.
+        encapsulation: The parameters of ML-KEM.
     """
 
     recipient: RecipientId
@@ -83,6 +85,7 @@ class EncryptedKey:
     mask_hash_name: str = "sha1"
     label: bytes = b""
     agreement: key_agreement.AgreementParameters | None = None
+    encapsulation: key_encapsulation.EncapsulationParameters | None = None
 
 
 class Decryptor:
@@ -92,7 +95,7 @@ class Decryptor:
         name: The key's name in reports: its key reference, or the key ID of a recovered key.
         key_id: The SHA-256 digest of the SubjectPublicKeyInfo, in lower-case hexadecimal.
         certificates: The key's certificates in DER.
-        private_key: An object like those of the cryptography library, with ``decrypt`` (RSA) or ``exchange``.
+        private_key: An object like those of the cryptography library: ``decrypt``, ``exchange`` or ``decapsulate``.
         on_token: Whether the key is on a token. Only the process that has logged in can use such a key.
     """
 
@@ -114,9 +117,10 @@ class Decryptor:
         spki = _encode_public_key(private_key.public_key())
         self.key_id = hashlib.sha256(spki).hexdigest()
         self._is_rsa = isinstance(private_key.public_key(), rsa.RSAPublicKey)
+        algorithm, public_key = der.read_sequence(spki)
+        self._kem_name = key_encapsulation.KEMS.get(algorithm.children()[0].whole)
 
-        public_key_bits = der.read_sequence(spki)[1].bits()
-        self._key_identifiers = {_hash_sha1(public_key_bits)}  # RFC 5280 section 4.2.1.2, method 1
+        self._key_identifiers = {_hash_sha1(public_key.bits())}  # RFC 5280 section 4.2.1.2, method 1
         self._issuers_and_serials: set[tuple[bytes, bytes]] = set()
         self._thumbprints = {_hash_sha1(certificate) for certificate in self.certificates}
         for certificate in self.certificates:
@@ -146,8 +150,7 @@ class Decryptor:
         Return None if that is unknown, so that the key is worth trying: the recipient identifier does not match, but no
         certificate of this key is available to compare it with.
         """
-        needs_rsa = encrypted_key.scheme != ECDH
-        if self._is_rsa != needs_rsa:
+        if not self._matches_type(encrypted_key):
             return False
 
         recipient = encrypted_key.recipient
@@ -162,10 +165,17 @@ class Decryptor:
             return False
         return None
 
+    def _matches_type(self, encrypted_key: EncryptedKey) -> bool:
+        """Return whether this key's type is the one that a recipient's scheme needs."""
+        if encrypted_key.encapsulation:
+            return encrypted_key.encapsulation.algorithm == self._kem_name
+        if encrypted_key.scheme == ECDH:
+            return not self._is_rsa and self._kem_name is None
+        return self._is_rsa
+
     def matches_type_and_size(self, encrypted_key: EncryptedKey) -> bool:
         """Return whether this key has the right type and, for RSA, the right size to decrypt a content key."""
-        needs_rsa = encrypted_key.scheme != ECDH
-        if self._is_rsa != needs_rsa:
+        if not self._matches_type(encrypted_key):
             return False
         if not self._is_rsa:
             return True
@@ -194,12 +204,12 @@ class Decryptor:
 
         A library with implicit rejection may hide a failure. Use the flag only to choose between several keys that seem
         to decrypt the same message: reporting it would create the padding oracle that the random key prevents.
+
+        A key wrap is no such oracle, so its failure returns an empty key: a random one might yield a valid padding.
         """
-        is_key_agreement = encrypted_key.scheme == ECDH
+        is_wrapped = encrypted_key.scheme in (ECDH, ML_KEM)
         try:
-            content_key = (
-                self._unwrap_with_ecdh(encrypted_key) if is_key_agreement else self._decrypt_with_rsa(encrypted_key)
-            )
+            content_key = self._unwrap(encrypted_key) if is_wrapped else self._decrypt_with_rsa(encrypted_key)
         except UnsupportedAlgorithm as error:
             raise DataUnsupported(
                 f"{encrypted_key.scheme} is used with parameters that this host does not support"
@@ -209,6 +219,8 @@ class Decryptor:
         random_key = os.urandom(size or 16)  # generated in both cases, so that they do the same work
         if has_valid_size:
             return content_key, True
+        if is_wrapped:
+            return b"", False
         return random_key, False
 
     @cached_property
@@ -241,14 +253,16 @@ class Decryptor:
         except ValueError:
             return b""
 
-    def _unwrap_with_ecdh(self, encrypted_key: EncryptedKey) -> bytes:
-        """Unwrap a content key with a key derived by ECDH. Return empty bytes if it does not unwrap."""
-        if encrypted_key.agreement is None:
-            raise AssertionError("an ECDH recipient has no parameters")
+    def _unwrap(self, encrypted_key: EncryptedKey) -> bytes:
+        """Unwrap a content key with a key derived by ECDH or ML-KEM. Return empty bytes if it does not unwrap."""
         try:
-            return key_agreement.unwrap(self.private_key, encrypted_key.agreement, encrypted_key.ciphertext)
+            if encrypted_key.agreement:
+                return key_agreement.unwrap(self.private_key, encrypted_key.agreement, encrypted_key.ciphertext)
+            if encrypted_key.encapsulation:
+                return key_encapsulation.unwrap(self.private_key, encrypted_key.encapsulation, encrypted_key.ciphertext)
         except ValueError:
             return b""
+        raise AssertionError(f"an {encrypted_key.scheme} recipient has no parameters")
 
 
 def _hash_sha1(data: bytes) -> bytes:

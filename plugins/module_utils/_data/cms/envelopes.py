@@ -185,6 +185,8 @@ class KeySearch:
         content_key, key_was_decrypted = key.try_decrypt_content_key(encrypted_key, envelope.cipher.key_size)
         if guessed and not key_was_decrypted:
             return
+        if not content_key:
+            raise DataNotOpened(content_ciphers.DECRYPTION_FAILED)
 
         content = content_ciphers.decrypt(envelope.cipher, content_key, envelope.pieces, envelope.tag, envelope.aad)
         parsed = None
@@ -228,7 +230,7 @@ def build_no_key_error(encrypted_keys: Sequence[EncryptedKey], unsupported_recip
     """Return the error for a message that is encrypted to none of the available keys, listing its recipients."""
     if not encrypted_keys:
         others = ", ".join(sorted(set(unsupported_recipients))) or "nobody"
-        return NoKeyForData(f"it is encrypted to {others}, not to a public key")
+        return NoKeyForData(f"it is encrypted to {others}, not to a public key in a supported way")
 
     descriptions = {_describe_recipient(encrypted_key.recipient) for encrypted_key in encrypted_keys}
     listed = "; ".join(sorted(descriptions)[:5])

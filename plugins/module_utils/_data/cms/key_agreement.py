@@ -4,20 +4,17 @@
 """Unwrap the content key of a key agreement recipient: ECDH, then a key derivation function, then a key wrap.
 
 RFC 5753 covers the NIST curves, with and without the cofactor, which is 1 for them. RFC 8418 covers X25519 and X448.
-The key wraps are those of RFC 3394 (AES) and RFC 3217 (3DES).
 """
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
-import hmac
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, can_only_agree
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_wraps
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
@@ -26,7 +23,6 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
     from cryptography.hazmat.primitives.kdf.x963kdf import X963KDF
-    from cryptography.hazmat.primitives.keywrap import InvalidUnwrap, aes_key_unwrap
 except ImportError as error:
     record_missing_library(error)
 
@@ -50,15 +46,6 @@ SCHEMES = {
     der.oid("1.2.840.113549.1.9.16.3.20"): ("sha384", "hkdf"),
     der.oid("1.2.840.113549.1.9.16.3.21"): ("sha512", "hkdf"),
 }
-#: By the OID of a key wrap algorithm, its key size in bytes and whether it uses AES rather than 3DES.
-WRAPS = {
-    der.oid("2.16.840.1.101.3.4.1.5"): (16, True),
-    der.oid("2.16.840.1.101.3.4.1.25"): (24, True),
-    der.oid("2.16.840.1.101.3.4.1.45"): (32, True),
-    der.oid("1.2.840.113549.1.9.16.3.6"): (24, False),
-}
-#: The fixed initialization vector of the 3DES key wrap (RFC 3217 section 3.2).
-_TRIPLE_DES_WRAP_IV = bytes.fromhex("4adda22c79e82105")
 
 
 @dataclass(frozen=True)
@@ -69,7 +56,7 @@ class AgreementParameters:
         point: The sender's ephemeral public key: an encoded point, or the bytes of an X25519 or X448 key.
         scheme: The DER-encoded OID of the scheme; one of SCHEMES.
         wrap_algorithm: The DER-encoded AlgorithmIdentifier of the key wrap, as the message has it.
-        wrap_oid: The DER-encoded OID of the key wrap; one of WRAPS.
+        wrap_oid: The DER-encoded OID of the key wrap; one of ``key_wraps.KEY_SIZES``.
         user_material: The user keying material (ukm), if any.
     """
 
@@ -87,13 +74,11 @@ def unwrap(private_key: Any, parameters: AgreementParameters, wrapped_key: bytes
         ValueError: The sender's point is not on the key's curve, or the content key does not unwrap.
         DataUnsupported: Key agreement is not supported for this type of private key.
     """
-    key_size, is_aes = WRAPS[parameters.wrap_oid]
+    key_size = key_wraps.KEY_SIZES[parameters.wrap_oid]
     secret = _compute_shared_secret(private_key, parameters.point)
     for wrapping_key in _derive_wrapping_keys(secret, parameters, key_size):
-        with contextlib.suppress(ValueError, InvalidUnwrap):  # the wrap's integrity check rejects a wrong key
-            if is_aes:
-                return aes_key_unwrap(wrapping_key, wrapped_key)
-            return _unwrap_3des(wrapping_key, wrapped_key)
+        with contextlib.suppress(ValueError):  # the wrap's integrity check rejects a wrong key
+            return key_wraps.unwrap(parameters.wrap_oid, wrapping_key, wrapped_key)
     raise ValueError("not wrapped with this key")
 
 
@@ -144,19 +129,3 @@ def _encode_shared_info(parameters: AgreementParameters, key_size: int, user_mat
     key_bits = (key_size * 8).to_bytes(4, "big")
     fields.append(der.write(0xA2, der.write(der.OCTET_STRING, key_bits)))  # suppPubInfo
     return der.write(der.SEQUENCE, *fields)
-
-
-def _unwrap_3des(wrapping_key: bytes, wrapped_key: bytes) -> bytes:
-    """Undo the 3DES key wrap (RFC 3217 section 3.2), which programs use for content keys of any size."""
-    if len(wrapped_key) % 8 or not 24 < len(wrapped_key) <= 64:
-        raise ValueError("not a wrapped 3DES key")
-
-    reversed_inner = content_ciphers.decrypt_cbc("3des", wrapping_key, _TRIPLE_DES_WRAP_IV, wrapped_key)
-    inner = reversed_inner[::-1]  # an initialization vector, followed by ciphertext
-    plaintext = content_ciphers.decrypt_cbc("3des", wrapping_key, inner[:8], inner[8:])
-
-    content_key = plaintext[:-8]
-    checksum = plaintext[-8:]
-    if not hmac.compare_digest(hashlib.sha1(content_key).digest()[:8], checksum):  # noqa: S324
-        raise ValueError("not wrapped with this key")
-    return content_key

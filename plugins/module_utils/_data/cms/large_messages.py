@@ -224,6 +224,8 @@ def decrypt(descriptor: int, size: int, keys: Sequence[Decryptor], output: strea
         tag, aad = message.read_authentication()
 
     for content_key, key in chosen:
+        if not content_key:  # it did not unwrap
+            continue
         try:
             stream = content_ciphers.start_stream_decryption(message.cipher, content_key, tag, aad)
             _write_plaintext(message, stream, output)

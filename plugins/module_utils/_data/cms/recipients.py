@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Parse the recipients of a CMS message (RFC 5652 section 6.2, RFC 4055, RFC 5753, RFC 8418) and its other small parts.
+"""Parse the recipients of a CMS message (RFC 5652 section 6.2; RFCs 4055, 5753, 8418, 9629) and its other small parts.
 
 An unsupported recipient (a password, a key-encryption key, a static key agreement) is skipped, and described for error
 messages. Everything in a message except its content is small, and is converted to DER if it was written in BER.
@@ -10,10 +10,15 @@ messages. Everything in a message except its content is small, and is converted 
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, key_agreement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
+    ber_walk,
+    key_agreement,
+    key_encapsulation,
+    key_wraps,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import decryptor as decryptors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import EncryptedKey, RecipientId
@@ -29,6 +34,7 @@ _RSA = der.oid("1.2.840.113549.1.1.1")
 _OAEP = der.oid("1.2.840.113549.1.1.7")
 _MGF1 = der.oid("1.2.840.113549.1.1.8")
 _P_SPECIFIED = der.oid("1.2.840.113549.1.1.9")
+_KEM_RECIPIENT = der.oid("1.2.840.113549.1.9.16.13.3")
 _HASHES = {
     der.oid("1.3.14.3.2.26"): "sha1",
     der.oid("2.16.840.1.101.3.4.2.4"): "sha224",
@@ -39,7 +45,8 @@ _HASHES = {
 #: The tags of the supported choices of RecipientInfo, and the descriptions of the others.
 _KEY_TRANSPORT = der.SEQUENCE
 _KEY_AGREEMENT = 0xA1
-_UNSUPPORTED_RECIPIENTS = {0xA2: "a key-encryption key", 0xA3: "a password", 0xA4: "another kind of recipient"}
+_OTHER_RECIPIENT = 0xA4
+_UNSUPPORTED_RECIPIENTS = {0xA2: "a key-encryption key", 0xA3: "a password"}
 #: No real email has more recipients, and each one must be parsed.
 _MAX_RECIPIENTS = 5_000
 #: The limit for the fields of a message or of a recipient. Valid ones have at most seven.
@@ -125,6 +132,8 @@ def read_recipient_infos(data: Buffer, recipient_infos: ber_walk.Element) -> tup
                 encrypted_keys.append(_read_key_transport(data, content_start, content_stop))
             elif tag == _KEY_AGREEMENT:
                 encrypted_keys += _read_key_agreement(parse_small_element(data, offset, end, _MAX_AGREEMENT_SIZE))
+            elif tag == _OTHER_RECIPIENT:
+                encrypted_keys.append(_read_other_recipient(data, content_start, content_stop))
             else:
                 unsupported.append(_UNSUPPORTED_RECIPIENTS.get(tag, "an unknown kind of recipient"))
         except DataUnsupported as error:
@@ -256,7 +265,7 @@ def _read_agreement_algorithm(encoded_algorithm: bytes) -> tuple[bytes, bytes, b
 
     wrap_algorithm = fields[1]
     wrap_oid = wrap_algorithm.children()[0].whole
-    if wrap_oid not in key_agreement.WRAPS:
+    if wrap_oid not in key_wraps.KEY_SIZES:
         raise DataUnsupported(f"a key agreement with an unsupported key wrap algorithm ({format_oid(wrap_oid)})")
     return scheme_oid, wrap_algorithm.whole, wrap_oid
 
@@ -272,3 +281,45 @@ def _read_recipient_encrypted_key(entry: der.Element, parameters: key_agreement.
 
     wrapped_key = encrypted_key.expect(der.OCTET_STRING).body
     return EncryptedKey(recipient, decryptors.ECDH, wrapped_key, agreement=parameters)
+
+
+def _read_other_recipient(data: Buffer, start: int, stop: int) -> EncryptedKey:
+    """Parse the OtherRecipientInfo whose fields are between two offsets; raise DataUnsupported unless it is a KEM's."""
+    value_start = start + len(_KEM_RECIPIENT)
+    if bytes(data[start : min(value_start, stop)]) != _KEM_RECIPIENT:
+        raise DataUnsupported("another kind of recipient")
+    return _read_kem_recipient(parse_small_element(data, value_start, stop))
+
+
+def _read_kem_recipient(recipient_info: der.Element) -> EncryptedKey:
+    """Parse a KEMRecipientInfo (RFC 9629 section 3)."""
+    fields = recipient_info.expect(der.SEQUENCE).children()
+    user_material = b""
+    if fields[6].tag == 0xA0:  # ukm
+        user_material = fields.pop(6).whole
+    _version, identifier, kem, kem_ciphertext, kdf, key_size, wrap, encrypted_key = fields
+
+    kem_oid = _read_supported_oid(kem, key_encapsulation.KEMS, "algorithm")
+    kdf_oid = _read_supported_oid(kdf, key_encapsulation.KDF_HASHES, "key derivation function")
+    wrap_oid = _read_supported_oid(wrap, key_wraps.KEY_SIZES, "key wrap algorithm")
+    if key_size.integer() != key_wraps.KEY_SIZES[wrap_oid]:
+        raise DataUnsupported("a KEM recipient whose key length does not match its key wrap algorithm")
+
+    parameters = key_encapsulation.EncapsulationParameters(
+        algorithm=key_encapsulation.KEMS[kem_oid],
+        ciphertext=kem_ciphertext.expect(der.OCTET_STRING).body,
+        hash_name=key_encapsulation.KDF_HASHES[kdf_oid],
+        wrap_oid=wrap_oid,
+        other_info=der.write(der.SEQUENCE, wrap.whole, key_size.whole, user_material),
+    )
+    recipient = _parse_recipient_id_cached(identifier.whole)
+    wrapped_key = encrypted_key.expect(der.OCTET_STRING).body
+    return EncryptedKey(recipient, decryptors.ML_KEM, wrapped_key, encapsulation=parameters)
+
+
+def _read_supported_oid(algorithm: der.Element, supported: Container[bytes], purpose: str) -> bytes:
+    """Return the OID of a KEM recipient's AlgorithmIdentifier, or raise DataUnsupported with its purpose."""
+    oid = algorithm.children()[0].whole
+    if oid not in supported:
+        raise DataUnsupported(f"a KEM recipient with an unsupported {purpose} ({format_oid(oid)})")
+    return oid

@@ -14,10 +14,12 @@ import hmac
 from collections.abc import Iterator
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import MLDSA, find_signature_scheme
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, opaque_content, recipients
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataError,
+    DataUnsupported,
     FormatError,
     record_missing_library,
 )
@@ -76,7 +78,7 @@ def _describe_signer(signer_info: der.Element, certificates: list[bytes], conten
         if not _identifies_certificate(fields[1], certificate):
             continue
 
-        problem = _find_signature_problem(fields, certificate.public_key(), content)
+        problem = _find_signature_problem(fields, certificate, content)
         subject = certificate.subject.rfc4514_string()
         if problem:
             return f"{subject} ({problem})"
@@ -97,9 +99,14 @@ def _identifies_certificate(signer_id: der.Element, certificate: x509.Certificat
     return bool(extension.value.digest == signer_id.body)
 
 
-def _find_signature_problem(signer_fields: list[der.Element], public_key: Any, content: bytes) -> str:
+def _find_signature_problem(signer_fields: list[der.Element], certificate: x509.Certificate, content: bytes) -> str:
     """Verify the signature in the fields of a SignerInfo. Return the reason if it is not verified, and "" if it is."""
-    hash_name = recipients.read_hash_name(signer_fields[2])
+    try:
+        public_key: Any = certificate.public_key()
+        hash_name = recipients.read_hash_name(signer_fields[2])
+    except (ValueError, UnsupportedAlgorithm, DataUnsupported):  # such as ML-DSA on an old library, or SHAKE256
+        return _NOT_CHECKED
+
     remaining_fields = signer_fields[3:]
     signed_bytes = content
     if remaining_fields[0].tag == 0xA0:  # signedAttrs
@@ -120,6 +127,8 @@ def _find_signature_problem(signer_fields: list[der.Element], public_key: Any, c
             public_key.verify(signature, signed_bytes, rsa_padding, hash_algorithm)
         elif isinstance(public_key, ec.EllipticCurvePublicKey):
             public_key.verify(signature, signed_bytes, ec.ECDSA(hash_algorithm))
+        elif find_signature_scheme(public_key, "Public") == MLDSA:
+            public_key.verify(signature, signed_bytes)
         else:
             return _NOT_CHECKED
     except InvalidSignature:

@@ -1,0 +1,64 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Unwrap the content key of an ML-KEM recipient: decapsulation, then HKDF, then a key wrap (RFC 9629).
+
+Decapsulation with a wrong key does not fail, but yields another secret. The key wrap's integrity check detects that.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_wraps
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+
+try:
+    from cryptography.hazmat.primitives import hashes
+    from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+except ImportError as error:
+    record_missing_library(error)
+
+#: The names of the supported parameter sets, by DER-encoded OID.
+KEMS = {der.oid(algorithm.oid): name for name, algorithm in BY_NAME.items() if is_kem(name)}
+#: The hash algorithms of HKDF, by its DER-encoded OID (RFC 8619).
+KDF_HASHES = {
+    der.oid("1.2.840.113549.1.9.16.3.28"): "sha256",
+    der.oid("1.2.840.113549.1.9.16.3.29"): "sha384",
+    der.oid("1.2.840.113549.1.9.16.3.30"): "sha512",
+}
+
+
+@dataclass(frozen=True)
+class EncapsulationParameters:
+    """The inputs from which a recipient's private key derives the key-encryption key.
+
+    Attributes:
+        algorithm: The name of the parameter set, such as ``ml-kem-768``.
+        ciphertext: The encapsulated secret.
+        hash_name: The hash algorithm of HKDF.
+        wrap_oid: The DER-encoded OID of the key wrap; one of ``key_wraps.KEY_SIZES``.
+        other_info: The DER-encoded CMSORIforKEMOtherInfo (RFC 9629 section 5).
+    """
+
+    algorithm: str
+    ciphertext: bytes = field(repr=False)
+    hash_name: str
+    wrap_oid: bytes
+    other_info: bytes
+
+
+def unwrap(private_key: Any, parameters: EncapsulationParameters, wrapped_key: bytes) -> bytes:
+    """Derive the key-encryption key with an ML-KEM private key, and return the unwrapped content key.
+
+    Raises:
+        ValueError: The ciphertext has the wrong size, or the content key does not unwrap.
+    """
+    secret = private_key.decapsulate(parameters.ciphertext)
+    hash_algorithm = getattr(hashes, parameters.hash_name.upper())()
+    key_size = key_wraps.KEY_SIZES[parameters.wrap_oid]
+    wrapping_key = HKDF(hash_algorithm, key_size, None, parameters.other_info).derive(secret)
+    return key_wraps.unwrap(parameters.wrap_oid, wrapping_key, wrapped_key)
