@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
     export_profiles,
     pkcs12_summary,
@@ -87,9 +88,8 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.
     """
     facts = describe_export(spec, sources)
-    planned = Plan(
-        spec, sources, "created", facts, history=history, warnings=_warn_of_missing_certificates(spec, sources)
-    )
+    warnings = _warn_of_missing_certificates(spec, sources) + _warn_of_ml_kem_limits(spec, sources)
+    planned = Plan(spec, sources, "created", facts, history=history, warnings=warnings)
     if spec.format == "token":
         return replace(planned, **tokens.plan(spec, sources[0], history))
 
@@ -127,6 +127,25 @@ def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]
         return ()
     listed = ", ".join(paths)
     return (f"{spec.dest}: {listed} is exported without a certificate, and most programs cannot import such a key",)
+
+
+def _warn_of_ml_kem_limits(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
+    """Return warnings if an ML-KEM key is exported for programs that may not know it, or with weaker protection."""
+    if not any(source.facts and is_kem(source.facts.algorithm) for source in sources):
+        return ()
+    warnings = []
+    if spec.profile.name != "modern":
+        warnings.append(
+            f"{spec.dest}: it has an ML-KEM key, which programs that need profile: {spec.profile.name} may be unable "
+            "to import; export their keys to a separate file"
+        )
+    password_to = spec.item["password_to"]
+    if password_to and not password_to["post_quantum_certificate"]:
+        warnings.append(
+            f"{spec.dest}: it has an ML-KEM key, but its password is encrypted only with RSA or ECDH, which a quantum "
+            "computer could break; give password_to.post_quantum_certificate with vault: true, or give password"
+        )
+    return tuple(warnings)
 
 
 def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan:
