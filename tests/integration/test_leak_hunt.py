@@ -19,10 +19,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import other_openssl
+import post_quantum_files
 import prerequisites
 import pytest
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, mldsa, mlkem, rsa
 from leak_hunt import (
     age_identities,
     bad_input,
@@ -63,6 +65,7 @@ class Hunted:
 @pytest.fixture(name="hunted", scope="module")
 def _hunted() -> Iterator[Hunted]:
     prerequisites.require(*prerequisites.FLEET, "tcpdump", "ripgrep", "cryptsetup-bin", "e2fsprogs", "age")
+    other_openssl.find("3.6")
     with Fleet("leak", 2) as fleet:
         world = World(fleet)
         planted = Planted(world)
@@ -149,8 +152,8 @@ def test_recovered_data_is_in_the_sealed_folder_only(hunted: Hunted) -> None:
 def test_rotated_keys_are_where_they_belong(hunted: Hunted) -> None:
     """In clear, old and new ones are in their own files only; the destroyed one is where it was planted only."""
     old, new = hunted.rotation.old, hunted.rotation.new
-    files = {("agreement", old["agreement"]): f"/etc/keyops/agreement.key.{old['agreement'][:16]}"}
-    files |= {(name, new[name]): f"/etc/keyops/{name}.key" for name in ("agreement", "seal")}
+    files = {(name, old[name]): f"/etc/keyops/{name}.key.{old[name][:16]}" for name in ("agreement", "ml-kem")}
+    files |= {(name, new[name]): f"/etc/keyops/{name}.key" for name in ("agreement", "seal", "ml-dsa", "ml-kem")}
     files[("seal", old["seal"])] = rotation_story.PLANTED
     for (name, key_id), place in files.items():
         hits = {hit.place for hit in hunted.hits if hit.secret.startswith(f"host1 {name}.key {key_id[:8]}:")}
@@ -246,6 +249,8 @@ _KEYS = {
     "rsa": lambda: rsa.generate_private_key(65537, 2048),
     "ec": lambda: ec.generate_private_key(ec.SECP521R1()),
     "ed25519": ed25519.Ed25519PrivateKey.generate,
+    "ml-dsa": mldsa.MLDSA44PrivateKey.generate,
+    "ml-kem": mlkem.MLKEM768PrivateKey.generate,
 }
 _FORMATS = (
     serialization.PrivateFormat.PKCS8,
@@ -266,8 +271,10 @@ def test_a_key_is_found_however_it_is_written(kind: str, tmp_path: Path) -> None
 
 
 def _spellings(key: object) -> Iterator[bytes]:
+    is_post_quantum = isinstance(key, (mldsa.MLDSA44PrivateKey, mlkem.MLKEM768PrivateKey))
+    forms = _FORMATS[:1] if is_post_quantum else _FORMATS
     pems = []
-    for form in _FORMATS:
+    for form in forms:
         if form is _FORMATS[1] and isinstance(key, ed25519.Ed25519PrivateKey):
             continue
         pems.append(key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption()))
@@ -287,7 +294,11 @@ def _spellings(key: object) -> Iterator[bytes]:
         yield base64.urlsafe_b64encode(b"x" + der)
         yield base64.b64encode(b"yy" + der)
     pkcs8 = pems[0]
-    yield _openssl("pkey", "-text", "-noout", stdin=pkcs8.decode())
+    if is_post_quantum:
+        yield post_quantum_files.openssl("pkey", stdin=pkcs8)  # the seed with the expanded key
+        yield post_quantum_files.openssl("pkey", "-text", "-noout", stdin=pkcs8)
+    else:
+        yield _openssl("pkey", "-text", "-noout", stdin=pkcs8.decode())
     if isinstance(key, rsa.RSAPrivateKey):
         numbers = key.private_numbers()
         yield f"{numbers.p} {numbers.q} {numbers.d} {numbers.iqmp}".encode()

@@ -11,18 +11,18 @@ import random
 import re
 import secrets
 import signal
-import subprocess
 import time
 from pathlib import Path
 
-from leak_hunt import story
+from leak_hunt import post_quantum, story
 from leak_hunt.needles import Secret
 from leak_hunt.world import AGENTS, World
+from post_quantum_files import openssl
 
 #: On host2.
 FOLDER = "/srv/cases/leak"
-#: Of host1, each with a certificate request beside it.
-KEYS = ("encryption", "agreement")
+#: Of host1, each with a CSR in its directory if it can sign one.
+KEYS = ("encryption", "agreement", "ml-kem")
 
 
 def play(world: World) -> None:
@@ -30,6 +30,7 @@ def play(world: World) -> None:
     contents = {name: _send(world, name) for name in KEYS}
     case = {
         "keyops_host": "host2",
+        "ansible_python_interpreter": post_quantum.PYTHON,
         "keyops_data_owner": "host1",
         "keyops_reason": "left",
         "keyops_data_folder": FOLDER,
@@ -57,22 +58,36 @@ def _send(world: World, name: str) -> bytes:
     content = secrets.token_hex(24).encode()
     world.secrets.append(Secret(f"recovered {name}", content, "text"))
     world.belongs[f"recovered {name}"] = {f"host2 {FOLDER}/mail/{name}"}
-    certificate = issue(world, world.fleet.root("host1") / f"etc/keyops/{name}.csr")
+    certificate = _certify(world, world.fleet.root("host1") / f"etc/keyops/{name}.key")
     (world.base / "search" / f"{name}.pem").write_bytes(certificate)
     recipient = ("-recip", world.base / "search" / f"{name}.pem")
     folder = world.fleet.root("host2") / "srv/evidence"
     folder.mkdir(mode=0o700, exist_ok=True)
-    sealed = _openssl("cms", "-encrypt", "-binary", "-aes-256-gcm", "-outform", "DER", *recipient, stdin=content)
+    sealed = openssl("cms", "-encrypt", "-binary", "-aes-256-gcm", "-outform", "DER", *recipient, stdin=content)
     (folder / f"{name}.p7m").write_bytes(sealed)
     return content
 
 
+def _certify(world: World, key: Path) -> bytes:
+    """Issue a certificate from a key's CSR or, if it has none, from its public key."""
+    if key.with_suffix(".csr").exists():
+        return issue(world, key.with_suffix(".csr"))
+    public_key = world.base / "search" / f"{key.stem}.pub"
+    openssl("pkey", "-in", key, "-pubout", "-out", public_key)
+    return openssl("x509", "-new", "-subj", f"/CN={key.stem}", "-force_pubkey", public_key, *_prepare_ca(world))
+
+
 def issue(world: World, request: Path) -> bytes:
-    """A certificate as requested, by a CA that openssl plays in a folder that is not searched."""
+    """Issue a certificate with the extensions that a CSR requests."""
+    return openssl("x509", "-req", "-in", request, *_prepare_ca(world), "-copy_extensions", "copy")
+
+
+def _prepare_ca(world: World) -> tuple[str, ...]:
+    """Create a CA once, in a directory that is not searched, and return openssl's options for signing with it."""
     ca = world.base / "search" / "ca.pem"
     if not ca.exists():
-        _openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", "-subj", "/CN=CA", "-keyout", ca, "-out", f"{ca}.crt")
-    return _openssl("x509", "-req", "-in", request, "-CA", f"{ca}.crt", "-CAkey", ca, "-copy_extensions", "copy")
+        openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", "-subj", "/CN=CA", "-keyout", ca, "-out", f"{ca}.crt")
+    return ("-CA", f"{ca}.crt", "-CAkey", str(ca))
 
 
 def _be_killed(world: World, *command: object) -> None:
@@ -86,7 +101,3 @@ def _be_killed(world: World, *command: object) -> None:
     while story.modules(world, "host2"):
         assert time.monotonic() < end
         time.sleep(0.1)
-
-
-def _openssl(*arguments: str | Path, stdin: bytes = b"") -> bytes:
-    return subprocess.run(["openssl", *arguments], input=stdin, capture_output=True, check=True).stdout

@@ -107,6 +107,10 @@ def files_below(folder: Path, shown: str, since: float = 0.0, without: Path | No
     """
     names = []
     for parent, folders, files in os.walk(folder):
+        # A chroot may have procfs mounted, in which reading kmsg blocks for ever.
+        if "kmsg" in files and os.path.ismount(parent):
+            folders.clear()
+            continue
         # What pytest keeps of other tests: many files, and none of the story's processes knows of them.
         folders[:] = [name for name in folders if not name.startswith("pytest-of-") and Path(parent, name) != without]
         names += [os.path.join(parent, name) for name in (*folders, *files)]

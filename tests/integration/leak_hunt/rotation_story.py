@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys of host1 are rotated: two that decrypt stay for reading, two that sign are destroyed; with kills on the way.
+"""Keys of host1 are rotated: those that decrypt stay, those that sign are destroyed; with kills on the way.
 
 The same runs rotate its age identity and replace its disk key.
 """
@@ -21,8 +21,9 @@ from pathlib import Path
 from leak_hunt import age_identities, data_story, disk_keys, key_numbers, story
 from leak_hunt.world import HERE, World
 
-#: Of host1. In clear are agreement and seal.
-DECRYPT, SIGN = ("encryption", "agreement"), ("login", "seal")
+#: Of host1. In clear are all but encryption and login.
+DECRYPT = ("encryption", "agreement", "ml-kem")
+SIGN = ("login", "seal", "ml-dsa")
 KEYS = (*DECRYPT, *SIGN)
 #: Where a destroyed key is laid as a live file after all, so that the hunt shows that it finds one.
 PLANTED = "/var/backups/forgotten"

@@ -19,7 +19,7 @@ from collections import defaultdict
 from pathlib import Path
 
 from Cryptodome.Protocol.SecretSharing import Shamir
-from leak_hunt import age_identities, disk_keys, key_numbers
+from leak_hunt import age_identities, disk_keys, key_numbers, post_quantum
 from leak_hunt.needles import Secret
 from leak_hunt.short_secrets import LENGTHS
 from leak_hunt.world import AGENTS, World
@@ -38,6 +38,8 @@ KEYS = {
         ("retired", "key_agreement", "ec-p256", True, False),
         ("renewed", "key_transport", "rsa-2048", True, False),
         ("seal", "signature", "ec-p256", False, False),
+        ("ml-dsa", "signature", "ml-dsa-65", False, False),
+        ("ml-kem", "key_transport", "ml-kem-768", False, False),
     ],
     "host2": [
         ("signature", "signature", "ec-p384", True, True),
@@ -48,7 +50,7 @@ KEYS = {
         *((name, "key_agreement", "ec-p256", False, False) for name in LENGTHS),
     ],
 }
-_REQUESTED = ("authority", "login", "signature", "encryption", "agreement", "seal", "issued")
+_REQUESTED = ("authority", "login", "signature", "encryption", "agreement", "seal", "issued", "ml-dsa")
 #: Those whose certificates are rotated with them.
 CERTIFIED = ("encryption", "seal")
 #: A key, its successor, and those that it replaced.
@@ -73,6 +75,8 @@ def prepare(world: World) -> None:
         {
             "ansible_become": True,
             "keyops_vault": {"backend": "sqlite", "path": str(world.vault)},
+            "keyops_post_quantum": True,
+            "keyops_wheels": str(post_quantum.download_wheels()),
             "keyops_minimum_threshold": 2,
             "keyops_recovery_groups": [{"name": "office", "threshold": 2, "agents": entries}],
             "keyops_requester_key": "/etc/keyops/signature.key",
@@ -103,6 +107,8 @@ def _write_keys(world: World, host: str, rows: list[tuple]) -> None:
         "keyops_keys": [*keys, age_identities.ITEM],
         "keyops_disks": [disk_keys.create_volume(world, host, file)],
     }
+    if host == "host1":
+        variables["ansible_python_interpreter"] = post_quantum.PYTHON
     world.write(f"inventory/host_vars/{host}.yml", variables)
 
 
@@ -177,7 +183,7 @@ def certify(world: World, host: str) -> None:
 
 
 def _lose_and_ask(world: World) -> str:
-    lost = ["/etc/keyops/encryption.key", "/etc/keyops/agreement.key", age_identities.FILE]
+    lost = ["/etc/keyops/encryption.key", "/etc/keyops/agreement.key", "/etc/keyops/ml-kem.key", age_identities.FILE]
     for path in lost:
         (world.fleet.root("host1") / path[1:]).unlink()
     (disk_key_id,) = disk_keys.read_sealed_keys(world, "host1")
@@ -311,4 +317,5 @@ def module_process(world: World, host: str) -> int:
 
 def modules(world: World, host: str) -> list[int]:
     """The numbers of all modules' processes on the host."""
-    return sorted(pid for pid, command in world.fleet.processes(host) if command.startswith("/usr/bin/python3"))
+    interpreters = ("/usr/bin/python3", post_quantum.PYTHON)
+    return sorted(pid for pid, command in world.fleet.processes(host) if command.startswith(interpreters))
