@@ -17,6 +17,10 @@ major_changes:
     Lost quorums - the playbook ``agents`` retires the shares of a group that has lost its quorum, once its keys are archived again.
     ``keyops_write_off`` writes off keys that cannot be recovered, so that ``status`` passes again.
   - >-
+    Post-quantum keys - ``algorithm`` accepts ML-DSA for signing keys, including a file CA's, and ML-KEM for ``key_transport``. To migrate a
+    key, change its item and run ``rotate``. These keys need cryptography 50, which ``prepare`` installs, and cannot be on tokens. An ML-KEM
+    key is archived and recovered only with the post-quantum layer.
+  - >-
     Teams - ``keyops_vault.logins`` has a login for each duty, so that operators and CI jobs share one inventory. ``examples/team`` is a
     repository to copy.
   - >-
@@ -85,6 +89,9 @@ breaking_changes:
     key_export, key_compromise - ``force`` replaces an encrypted key file only if this host exported it or the export's password decrypts
     it. A compromise report replaces only an earlier report.
   - >-
+    policy - with the profile ``cnsa-2.0``, an agent with an ML-KEM-768 key causes a warning and an audit finding (the new rule
+    ``minimum_layer_algorithm``). Have them enrol with ``--algorithm post_quantum ml-kem-1024``.
+  - >-
     private_key, provision - a new key file named ``*.jks``, ``*.keystore`` or ``*.pkcs12`` is a PKCS#12 keystore instead of PEM.
   - >-
     rotate - a key that every user can read, or whose owner or group cannot be kept, is refused; set ``mode``, ``owner`` or ``group``. So is
@@ -118,6 +125,18 @@ security_fixes:
     revocation that the vault notes. Repeating ``compromise`` or ``retire_host`` restores that revocation. In your own tasks, add the option
     ``vault``.
 minor_changes:
+  - >-
+    audit - writes ``cbom.json``, an inventory of keys, certificates and algorithms in CycloneDX 1.6. The HTML report lists the keys that
+    are vulnerable to a quantum computer, decryption keys first.
+  - >-
+    authority issuer - certifies ML-KEM, X25519 and X448 keys, which cannot sign a CSR, after a challenge from the controller. An issuer
+    that cannot certify a key's algorithm fails before the key is generated.
+  - >-
+    data_recovery - decrypts CMS and S/MIME for ML-KEM recipients (RFC 9629), accepts AES key wrap with padding, and verifies ML-DSA
+    signatures.
+  - >-
+    share_repair - ``recipient_post_quantum_certificate`` (``keyops_recipient_file`` in the playbooks) adds the post-quantum layer to the
+    shares that are released to the recipient.
   - >-
     acme issuer - the new options ``profile`` and ``preferred_chain`` select a certificate profile and a chain. ``account_key`` may be
     certbot's JSON Web Key. Names that are already authorized need no ``webroot`` or ``dns_tasks``, and later runs respect a long
@@ -178,6 +197,15 @@ minor_changes:
     vault option - ``create: false`` keeps a wrong path from creating a second SQLite vault. ``auth_method: none`` lets the server's Agent
     or Proxy supply the token, and an AppRole may have no secret ID.
 bugfixes:
+  - >-
+    audit - no longer calls ML-DSA and ML-KEM keys unreadable, or asks to archive a recovery agent's own keys (KL010).
+  - >-
+    data_recovery - a CBC message for an ECDH recipient always fails if its content key does not unwrap. About one in 256 such CMS files was
+    reported as decrypted, with random content.
+  - >-
+    keyops-agent - remembers a post-quantum key that an agent with a card adds later.
+  - >-
+    rotate - archives a replaced key with its own usage if its successor has another.
   - >-
     acme issuer - revocation works with OpenBao and HashiCorp Vault. One failed order no longer stops the others. The external account
     binding is also sent when the account is looked up.
