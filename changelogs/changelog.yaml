@@ -30,22 +30,24 @@ releases:
         begin with ``__keyops_``. Documented names are unchanged.
       - certify - ``ansible_become`` in the inventory no longer applies to the controller.
         If only root can read the CA key there, set the issuer's ``host`` to ``localhost``.
+      - certify, provision, rotate - a CA key in a file on the controller is used
+        by the Python that runs Ansible, not by the interpreter of ``localhost``.
       - csr - ``timeStamping`` is critical and must be the only extended key usage.
         Without ``subject_alt_name``, a subject alternative name is also derived from
         a server's common name that is an IP address or an upper-case host name, and
         from the ``emailAddress`` of other subjects. Affected CSRs change once, and
         the certificates that this collection installed for them are reissued.
-      - certify, provision, rotate - a CA key in a file on the controller is used by the Python that runs Ansible, not by the interpreter of ``localhost``.
       - data_recovery - a single file that cannot be decrypted is copied to ``dest``
         unchanged. Check ``failed``, not whether ``dest`` exists.
       - decide - the controller stores log heads in ``~/.local/state/keyops-controller``.
         After a vault backup is restored, nothing is destroyed until the playbook
         ``merge`` has accepted the rollback (``keyops_accept_rollback``).
+      - key_archive - a new certificate adds a revision that keeps the ``sealed_key``.
+        The key is no longer sealed again.
       - key_archive - more certificates in a key's directory count as evidence, so
         a key that was archived before may be refused; ``docs/reference/usage.md``
         lists the reasons. A missing ``search`` directory is an error, as is a key
         file whose public and private keys do not match.
-      - key_archive - a new certificate adds a revision that keeps the ``sealed_key``. The key is no longer sealed again.
       - key_certificate, key_rotation - a new certificate that lacks a requested extended
         key usage is refused. Request only what the CA issues.
       - policy - the JSON Schema is now ``plugins/plugin_utils/_policy/policy.schema.json``.
@@ -136,3 +138,323 @@ releases:
     fragments:
     - 1.0.0.yml
     release_date: '2026-12-25'
+  1.1.0:
+    changes:
+      breaking_changes:
+      - 'Upgrade step 1 - remove ``destroy_unarchived: true`` from items of ``keyops_keys``
+        where it was meant for a single run. It now also lets retention, delivery
+        and ``compromise`` remove the key and its predecessors without an archive.'
+      - Upgrade step 2 - upgrade all controllers of a vault together, including CI
+        jobs. Release 1.0.0 does not maintain the new notes about shared keys, and
+        cannot read all of a CA's new records. Send the agents the new ``keyops-agent``,
+        which they need for ML-KEM keys and for the letter about a lost quorum. They
+        keep their keys.
+      - Upgrade step 3 - with a vault server, run the playbook ``vault``. It updates
+        the recovery instructions, and grants the rights that disk keys and the rebuilding
+        of a PKI engine's CRL require. Existing logins stay valid.
+      - Upgrade step 4 - run ``provision`` on all hosts. It records the owners of
+        signing keys, which departures require, and the certificates that ``status``
+        reports.
+      - Upgrade step 5 - run ``rotate --check``, correct what it refuses, and run
+        ``rotate``. It replaces the keys that are due, and records the dates of your
+        CAs for ``status``.
+      - Upgrade step 6 - run ``audit`` and ``status``. Expect new findings for age
+        identities, WireGuard keys, expiring CA certificates, and volumes in ``/etc/crypttab``
+        without a disk key (KL046; an empty ``keyops_audit_crypttab`` skips them).
+        Replace any archived key that is reported as a signing key.
+      - Upgrade step 7 - if you have scheduled jobs, run the role ``schedule`` to
+        update their runner.
+      - Upgrade step 8 - if you have ever merged a change of agents into a restored
+        vault, keep the merged copy and the backup, because the new shares may be
+        useless. Before the old shares are destroyed, have each agent run ``prove``
+        with a ``keyops_proof_sample`` of at least their number of shares.
+      - Upgrade step 9 - if you have ever recovered a rotation's successor or predecessor,
+        check its file. It was written without the passphrase, mode, owner and group
+        of its key's item.
+      - all playbooks - a ``--limit`` that excludes the hosts that a playbook needs
+        is an error; the run used to do nothing and succeed. Add ``localhost`` for
+        those that run on the controller, such as ``status``. ``--limit`` no longer
+        skips the checks of the inventory.
+      - all playbooks - a ``keyops_host`` that is set only in the inventory is refused;
+        use ``-e``. A ``keyops_vault`` with an undefined variable is an error, instead
+        of counting as no vault.
+      - audit - KL042 reports a declared key's certificate only when its renewal is
+        overdue. It follows ``keyops_rotate_ahead`` (option ``renewal`` of ``fleet_audit``)
+        instead of ``keyops_audit_expiring_within``.
+      - check_vault, retire_host - a ``when`` on their ``import_playbook`` is also
+        evaluated for ``localhost``. Give its variables a ``default``.
+      - decide, merge, adopt, issue_cards - ``decide`` and ``merge`` fail while work
+        is left, ``adopt`` fails if none of the configured paths exists, and ``issue_cards``
+        generates no keys if no host has ``keyops_exports``.
+      - 'key removal - a key that may have encrypted data is removed or replaced only
+        if today''s agents can recover it, and never while the vault is known to be
+        rolled back or migrated. An agent who was recorded as lost or departed counts
+        only after a new proof. This applies to ``state: absent``, ``regenerate``,
+        retention, delivery, ``compromise`` and ``retire_host``; each error has the
+        remedy.'
+      - 'key removal - a signing key may have encrypted data if a certificate or CSR
+        allows encryption or is unreadable, if it is declared with a nonsigning usage,
+        or if its token lets it decrypt. For ``retire_host``, so may another program''s
+        key, unless it has ``usage: authentication`` and a TLS certificate. Set ``destroy_unarchived:
+        true`` to remove such a key.'
+      - key_archive - a new agent whose handover was declined gets no shares. Correct
+        their ``agent.yml`` or have the letter answered again, and run ``agents``.
+      - key_archive, key_import - a key that is refused for an explicit signing usage
+        enters the signing register, and can never be archived.
+      - key_export, key_compromise - ``force`` replaces an encrypted key file only
+        if this host exported it or the export's password decrypts it. A compromise
+        report replaces only an earlier report.
+      - policy - with the profile ``cnsa-2.0``, an agent with an ML-KEM-768 key causes
+        a warning and an audit finding (the new rule ``minimum_layer_algorithm``).
+        Have them enrol with ``--algorithm post_quantum ml-kem-1024``.
+      - private_key, provision - a new key file named ``*.jks``, ``*.keystore`` or
+        ``*.pkcs12`` is a PKCS#12 keystore instead of PEM.
+      - rotate - a key that every user can read, or whose owner or group cannot be
+        kept, is refused; set ``mode``, ``owner`` or ``group``. So is a key or certificate
+        with other hard links; use symbolic links.
+      - rotate - a missing key whose certificate or CSR exists fails the run. So do
+        a service that an earlier restart left down, and another key's certificate
+        if there is no issuer.
+      - rotate - a replaced key in OpenSSH format is destroyed like any other signing
+        key. Declare a nonsigning usage to keep it.
+      - schedule - a ``cron`` that cron would reject or never run is refused, as are
+        backward ranges. Write ``sat-sun`` as ``6-7``.
+      - vault option - a task that would change a host fails with ``WrongVault`` if
+        the vault is missing or knows none of the host's receipts. If the vault was
+        restored or replaced on purpose, run ``merge`` with ``keyops_accept_rollback``
+        or ``keyops_accept_new_vault``, and then ``archive``.
+      bugfixes:
+      - acme issuer - revocation works with OpenBao and HashiCorp Vault. One failed
+        order no longer stops the others. The external account binding is also sent
+        when the account is looked up.
+      - agents, keyops-agent - letters and replies are found in HTML, forwarded and
+        attached mail. One deeply nested mail no longer stops the other replies.
+      - agents, status, recover - a request no longer counts as approved through retired
+        agents, destroyed shares or another owner's archive. Too few approvals fail
+        with ``QuorumNotReached`` instead of ``ShareMismatch``.
+      - all playbooks - ``--check`` predicts the real run in many cases in which it
+        used to differ, and many errors and findings have a corrected remedy.
+      - all playbooks - relative paths no longer depend on ``PWD``, which may be wrong
+        under cron, sudo and AWX. With ansible-core 2.22, an issuer's public settings
+        are no longer masked in the output.
+      - approve, approve_decision, lift, reshare - the lists that an agent confirms
+        are no longer cut short.
+      - audit - no longer calls ML-DSA and ML-KEM keys unreadable, or asks to archive
+        a recovery agent's own keys (KL010).
+      - audit - successors, predecessors, delivered keys and certificates that are
+        kept on purpose cause no findings. A backup in the state directory no longer
+        hides a missing certificate.
+      - data_recovery - a CBC message for an ECDH recipient always fails if its content
+        key does not unwrap. About one in 256 such CMS files was reported as decrypted,
+        with random content.
+      - key_archive - a key is not archived again while its destruction is unfinished;
+        a new decision can destroy one that was. A keystore that is declared with
+        its passphrase no longer blocks the keys in its directory.
+      - key_certificate - a certificate whose installation failed is not ordered again.
+        A valid one that the library cryptography cannot parse is kept, and a signature
+        of a kind that it cannot verify causes a warning instead of a refusal.
+      - keyops-agent - installs on Intel Macs, and asks again for input that is not
+        valid text. On Windows, it says that it needs WSL.
+      - keyops-agent - remembers a post-quantum key that an agent with a card adds
+        later.
+      - merge - skips a change of agents for revisions that a restored vault lacks.
+        It could leave a key unrecoverable while ``status`` passed (upgrade step 8).
+      - pki issuer - a revocation reaches the CRL at once if the engine has ``auto_rebuild``
+        (upgrade step 3).
+      - provision - with ``rotation_dir``, a new combined file reaches its directory
+        only together with its certificate.
+      - restore_host - requests the keys again if the vault lacks or refuses the open
+        request.
+      - retire_host - no longer revokes the certificates of delivered or imported
+        keys, or of keys that another host may share, and no longer deletes a configuration
+        file that embeds a key. It finishes all checks and records the retirement
+        before it revokes or removes anything.
+      - rotate - a key is due if its certificate is revoked or its chain expires,
+        and a new certificate in a combined file no longer resets its age. A successor
+        that is itself due does not count as a renewal. A recovered certificate is
+        replaced when the issuer changes.
+      - rotate - archives a replaced key with its own usage if its successor has another.
+      - rotate - keeps a TLS key's traditional format, DH parameters, symbolic links
+        to certificates and CSRs, the permissions of a token key's certificate, and
+        a valid chain that the CA omits. It removes an old certificate that a keystore
+        holds twice.
+      - rotate - no longer splits a shared decryption key that is unarchived, known
+        under a host's former name, or already replaced on the other host. A key that
+        a concurrent run has rotated is not reported as lost.
+      - schedule - works on ansible-core 2.17 and 2.18 and with an ``ansible-playbook``
+        outside a virtual environment, and causes no deprecation warning on 2.22.
+      - signed_certificates - refuses a CSR with an empty subject and no critical
+        subject alternative name, because Java rejects its certificate.
+      - vault option - a rate limit is no longer reported as a sealed vault, nor an
+        interrupted TLS handshake as a certificate error.
+      major_changes:
+      - Departures - the playbook ``compromise`` with ``keyops_departed_owner`` revokes
+        all certificates of a person who has left, prevents their renewal, and keeps
+        their archives.
+      - Disks - each LUKS2 volume in ``keyops_disks`` gets an archived recovery key,
+        whose keyslot ``provision``, ``rotate``, ``archive`` and ``audit`` check.
+        A quorum can release it to another host (``keyops_request_disk``).
+      - 'Identities for age - an item of ``keyops_keys`` with ``format: age`` is archived,
+        rotated and recovered like any decryption key. The fact ``keyops_age_recipients``
+        has the recipients.'
+      - Lost quorums - the playbook ``agents`` retires the shares of a group that
+        has lost its quorum, once its keys are archived again. ``keyops_write_off``
+        writes off keys that cannot be recovered, so that ``status`` passes again.
+      - Post-quantum keys - ``algorithm`` accepts ML-DSA for signing keys, including
+        a file CA's, and ML-KEM for ``key_transport``. To migrate a key, change its
+        item and run ``rotate``. These keys need cryptography 50, which ``prepare``
+        installs, and cannot be on tokens. An ML-KEM key is archived and recovered
+        only with the post-quantum layer.
+      - Teams - ``keyops_vault.logins`` has a login for each duty, so that operators
+        and CI jobs share one inventory. ``examples/team`` is a repository to copy.
+      - Unattended renewal - ``verify`` checks which certificate a service presents
+        before the old key is destroyed. If a service rejects a new signing key or
+        its certificate, the previous ones are restored. ``-e keyops_serial`` renews
+        a cluster in batches, and one key's problem no longer stops the others.
+      minor_changes:
+      - acme issuer - the new options ``profile`` and ``preferred_chain`` select a
+        certificate profile and a chain. ``account_key`` may be certbot's JSON Web
+        Key. Names that are already authorized need no ``webroot`` or ``dns_tasks``,
+        and later runs respect a long ``Retry-After``. Execution environments with
+        Python 3.11 or later include the library ``acme``.
+      - adopt - proposes age identities. It warns of missing search paths, of ``clientAuth``
+        in a server's certificate, and of what a rotation could not keep.
+      - all modules - ``remedies`` has the advice of a result in a form that a program
+        can follow. Input and output files on the controller may be relative to the
+        working directory.
+      - audit - finds age identities and WireGuard keys, and recognizes keys that
+        are bound to a TPM. KL041 and KL042 also cover a certificate's chain.
+      - audit - writes ``cbom.json``, an inventory of keys, certificates and algorithms
+        in CycloneDX 1.6. The HTML report lists the keys that are vulnerable to a
+        quantum computer, decryption keys first.
+      - authority issuer - ``rotate`` renews the CRL when it is due, and warns months
+        before the CA expires. You still publish the CRL. The signature's hash matches
+        the CA's curve, and chains may have cross-signed certificates.
+      - authority issuer - certifies ML-KEM, X25519 and X448 keys, which cannot sign
+        a CSR, after a challenge from the controller. An issuer that cannot certify
+        a key's algorithm fails before the key is generated.
+      - csr - a name that is derived from the common name is written in lower case,
+        with A-labels and without a trailing dot. Such a CSR changes once, and its
+        certificate is kept. A warning reports a server's ``subject_alt_name`` that
+        omits the common name.
+      - data_recovery - decrypts CMS and S/MIME for ML-KEM recipients (RFC 9629),
+        accepts AES key wrap with padding, and verifies ML-DSA signatures.
+      - import_keys - the list needs only the columns ``file`` and ``password``, and
+        the owner ``Name <address>`` stands for the address. A placeholder such as
+        ``#N/A`` is refused as an owner.
+      - keyops-agent - the new command ``show`` prints a letter in full. The list
+        of letters on a server shows who asks for what.
+      - keyops_keys - an item can have its own ``key_owner``. A warning reports an
+        option on the wrong side of ``request``, such as ``request.passphrase``, which
+        does not encrypt the key.
+      - policy - values are read as in other options, such as ``RSA-3072`` and ``2
+        years``. A policy is limited to 10,000 values, 1,000,000 characters and 20
+        levels.
+      - provision, archive - also archive the rotated keys that are still on the host,
+        so that these follow a change of agents.
+      - provision, rotate - check the issuer and the destination files before a key
+        is generated or a certificate ordered. ``provision`` warns of certificates
+        that are due or revoked.
+      - provision, rotate - hosts that share a decryption key get the same certificate,
+        and their declared copies are no longer a finding (KL009). Different decryption
+        keys for one email address cause a warning.
+      - request, recover_data - ``keyops_request_email`` selects keys by the address
+        in their certificates. These playbooks, ``recover`` and ``rotate`` accept
+        shortened IDs.
+      - retire_host - ``keyops_host`` may name several hosts.
+      - rotate - obtains a missing certificate, and renews one with a lifetime under
+        ten days halfway. ``keyops_rotation.outcomes`` has the result for each key.
+      - rotate, archive, status, signed_certificates - read less of the vault's and
+        the CA's history.
+      - schedule - a job that rotates exports each certificate's expiry time. The
+        failure hook receives ``KEYOPS_FAILED_HOSTS`` and ``KEYOPS_FAILED_KEYS``.
+      - share_repair - ``recipient_post_quantum_certificate`` (``keyops_recipient_file``
+        in the playbooks) adds the post-quantum layer to the shares that are released
+        to the recipient.
+      - status - reports expiring certificates, unverified services, CAs with their
+        CRLs, and disks. Alarms about archived keys that may sign appear there, in
+        recovery requests and in letters.
+      - testing - ``keyops_testing_ca`` provides a throwaway CA.
+      - 'vault option - ``create: false`` keeps a wrong path from creating a second
+        SQLite vault. ``auth_method: none`` lets the server''s Agent or Proxy supply
+        the token, and an AppRole may have no secret ID.'
+      release_summary: This release adds post-quantum keys (ML-DSA and ML-KEM), recovery
+        keys for LUKS volumes, age identities, and renewal that checks its services.
+        It reads everything that 1.0.0 stored, and removes no option. Some unsafe
+        runs that used to succeed now fail, so follow the upgrade steps under "Breaking
+        Changes / Porting Guide".
+      security_fixes:
+      - compromise - no longer succeeds while a service still presents the stolen
+        key, or without a ban if a host's second compromise is first reported with
+        ``keyops_rebuilt``. A successor from before the ban is not used.
+      - key_archive, key_import - refuse an X25519 key that was converted from a known
+        Ed25519 key, because it contains the signing secret. The audit finds those
+        that are already archived (upgrade step 6).
+      - provision, archive - refuse to archive a copy of a signing key that the same
+        host declares (option ``other_keys``).
+      - 'recover, restore_host - a key is no longer restored without its passphrase
+        if it is a successor or predecessor (upgrade step 9), or if its item has ``state:
+        absent`` or a differently spelled path.'
+      - revoked_certificates, signed_certificates - a CA whose records were lost,
+        as in a fresh checkout, no longer signs a CRL that makes revoked certificates
+        valid again. It imports earlier CRLs from its certificate's directory, and
+        withholds the CRL while it lacks a revocation that the vault notes. Repeating
+        ``compromise`` or ``retire_host`` restores that revocation. In your own tasks,
+        add the option ``vault``.
+    fragments:
+    - 1.1.0.yml
+    modules:
+    - description: Give LUKS volumes archived recovery keys, and check their keyslots
+      name: disk_keys
+      namespace: ''
+    - description: Revoke certificates at an issuer of any kind
+      name: issuer_revocation
+      namespace: ''
+    - description: Rotate the keys of a host that are due, in one task
+      name: rotated_keys
+      namespace: ''
+    plugins:
+      filter:
+      - description: Group host names by the host whose tasks handle them
+        name: assigned_hosts
+        namespace: null
+      - description: Make a path on the controller absolute
+        name: controller_path
+        namespace: null
+      - description: List the CAs whose CRL a task must renew, and choose the host
+          that asks each
+        name: crl_renewals
+        namespace: null
+      - description: Explain why cron would not run a schedule
+        name: cron_problem
+        namespace: null
+      - description: Collect what the hosts have reported about stolen keys
+        name: found_copies
+        namespace: null
+      - description: List where the declared keys are, for key\_archive
+        name: key_locations
+        namespace: null
+      - description: Explain why reports cannot be written to directories
+        name: output_problems
+        namespace: null
+      - description: Divide the keys to request by their owners
+        name: requests_by_owner
+        namespace: null
+      - description: Decide which certificates each issuer is asked to revoke
+        name: revocation_offers
+        namespace: null
+      - description: Describe the keys that wait for an issuer's tasks in the format
+          of keyops\_keys
+        name: waiting_keys
+        namespace: null
+      lookup:
+      - description: Check whether a host declares ML\-DSA or ML\-KEM keys
+        name: has_post_quantum_keys
+        namespace: null
+      - description: Find the program ansible\-playbook on the controller
+        name: playbook_program
+        namespace: null
+      - description: Select the vault login of a duty
+        name: vault
+        namespace: null
+    release_date: '2026-12-29'
