@@ -17,8 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 
 #: NIST's security categories (FIPS 203 section 8, FIPS 204 section 4).
 _CATEGORIES = {"ml-kem-512": 1, "ml-kem-768": 3, "ml-kem-1024": 5, "ml-dsa-44": 2, "ml-dsa-65": 3, "ml-dsa-87": 5}
+_RFC8410_NAMES = [algorithm.name for algorithm in _algorithms.RFC8410_TYPES.values()]
 #: The algorithms that Shor's algorithm breaks.
-_VULNERABLE_PREFIXES = ("rsa", "dsa", "ec-", "ed25519", "ed448", "x25519", "x448")
+_VULNERABLE_PREFIXES = ("rsa", "dsa", "ec-", *_RFC8410_NAMES)
 
 DECRYPTS = "vulnerable, decrypts"
 MAY_DECRYPT = "vulnerable, may decrypt"
