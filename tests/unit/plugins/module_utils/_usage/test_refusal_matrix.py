@@ -626,7 +626,8 @@ def test_post_quantum_keys(workshop, row: Row) -> None:
         outcome = judge(workshop, row.make(workshop))
     except (_errors.ArchiveRefusal, _errors.KeyUnreadable) as error:
         outcome = type(error).__name__
-    assert outcome == (row.expected if post_quantum_support.IS_AVAILABLE else "KeyUnreadable")
+    needs_newer_library = not post_quantum_support.IS_AVAILABLE and row.name != "ml-kem-512"
+    assert outcome == ("AlgorithmUnavailable" if needs_newer_library else row.expected)
 
 
 @pytest.mark.parametrize("row", REFUSED, ids=lambda row: row.name)
