@@ -736,6 +736,10 @@ receipts:
   type: list
   elements: dict
   contains:
+    removed:
+      description: Whether the key was removed or given up on purpose, so that it is no longer expected on this host.
+      type: bool
+      version_added: 1.1.0
     key_id:
       description: The key ID.
       type: str

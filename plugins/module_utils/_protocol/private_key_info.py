@@ -207,6 +207,7 @@ class ReceiptRow(EvidenceReceipt):
 
     key_id: str
     log_digest: str
+    removed: bool
 
 
 #: The kinds of kept files.

@@ -285,6 +285,7 @@ def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
         sealed_key=receipt.sealed_key,
         log_number=receipt.log_number,
         log_digest=receipt.log_digest,
+        removed=receipt.place == "",
     )
 
 

@@ -67,7 +67,11 @@ def build_refused_result(decisions: list[ArchiveDecision], refused: list[Archive
 def describe_refused_identities(refused: list[ArchiveDecision]) -> TaskResult:
     """Return the members of the failure for refused age identities, which do not stop the others in their files."""
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
-    remedy = offer("Move each such line to a file that is not archived", "correct")
+    remedy = "Move each such line to a file that is not archived"
+    if any(decision.is_alarm for decision in refused):
+        remedy += ". So that it does not count as lost, run provision once with the item {key: LOCATION, state: absent}"
+    for decision in refused:
+        offer(remedy, "move_identity", key=decision.row["key"])
     message = f"Not archived, although any other identities were: {reasons.rstrip('.')}. {remedy}"
     return {"failed": True, "error_class": get_refusal_class(refused[0]), "msg": message}
 

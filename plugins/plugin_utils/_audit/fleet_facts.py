@@ -30,6 +30,8 @@ def _intern(text: str) -> str:
 @functools.lru_cache(maxsize=1024)
 def _capitalize_first(text: str) -> str:
     """Capitalize the first letter and leave the rest unchanged. Equal results share their memory."""
+    if text.startswith("ml-"):  # the name of an algorithm
+        return text
     return text[:1].upper() + text[1:]
 
 
@@ -129,6 +131,7 @@ class ObservedReceipt:
     Attributes:
         sealed_key: The digest of the sealed key.
         log_number, log_digest: The head of the event log when the key was archived.
+        is_removed: Whether the key was removed or given up on purpose.
     """
 
     host: str
@@ -137,6 +140,7 @@ class ObservedReceipt:
     usage: str = ""
     log_number: int = 0
     log_digest: str = ""
+    is_removed: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -548,6 +548,7 @@ def _read_receipt(host: str, row: Mapping[str, object]) -> ObservedReceipt | Non
         usage=host_rows.read_text(row.get("usage")) or "",
         log_number=log_number,
         log_digest=_read_digest(row.get("log_digest")) or "",
+        is_removed=row.get("removed") is True,
     )
 
 

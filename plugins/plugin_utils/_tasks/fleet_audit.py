@@ -354,7 +354,7 @@ def _find_expected_keys(
     for host in hosts:
         expected = {}
         for receipt in host.receipts:
-            if receipt.key_id in former_locations:
+            if receipt.key_id in former_locations and not receipt.is_removed:
                 expected[former_locations[receipt.key_id]] = receipt.key_id
         # Locations that were recorded under the current host name take precedence.
         expected.update(recorded_by_host.get(host.name, {}))

@@ -12,7 +12,7 @@ from pathlib import Path
 import yaml
 from cryptography import x509
 
-from simulation import pki, services
+from simulation import age_format, pki, services
 from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
@@ -144,6 +144,28 @@ def move_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
             directory = host.disk / "aside"
             directory.mkdir(mode=0o700, exist_ok=True)
             path.rename(directory / f"{len(list(directory.iterdir()))}-{path.name}")
+
+
+@action
+def move_identity(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Move one line of an age identity file to a file that no playbook looks at, and stop expecting it."""
+    file, _separator, short_id = remedy["key"].partition("#age-")
+    path = Path(file)
+    content = path.read_bytes()
+    for match in age_format.IDENTITY.finditer(content):
+        (identity,) = age_format.list_identities(match[0])
+        if pki.compute_key_id(identity.public_key())[:16] != short_id:
+            continue
+        extract = path.with_name(f"identity-{short_id}")
+        extract.touch(0o600)
+        extract.write_bytes(match[0] + b"\n")
+        move_file(simulation, {"path": str(extract)}, failed)
+        path.write_bytes(content.replace(match[0], b""))
+
+    if "state: absent" in remedy["text"]:
+        host, _name = find_item(simulation, file)
+        removal = {"key": remedy["key"], "state": "absent"}
+        simulation.run(Run("provision", {"keyops_keys": [*host.items.values(), removal]}, limit=host.name))
 
 
 @action

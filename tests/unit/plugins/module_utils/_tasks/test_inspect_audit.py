@@ -51,6 +51,13 @@ def test_every_receipt_is_reported_also_when_its_key_is_gone(tmp_path: Path) -> 
     (tmp_path / "state/receipts/notes.txt").write_text("something else")
     answer = search(tmp_path)
     assert answer["receipts"] == [
-        {"key_id": "a" * 64, "usage": "key_agreement", "sealed_key": "b" * 64, "log_number": 7, "log_digest": "c" * 64}
+        {
+            "key_id": "a" * 64,
+            "usage": "key_agreement",
+            "sealed_key": "b" * 64,
+            "log_number": 7,
+            "log_digest": "c" * 64,
+            "removed": False,
+        }
     ]
     assert [text for text in answer["not_looked_at"] if "receipts" in text and "d" * 64 in text]
