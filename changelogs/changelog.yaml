@@ -263,6 +263,9 @@ releases:
         (upgrade step 3).
       - provision - with ``rotation_dir``, a new combined file reaches its directory
         only together with its certificate.
+      - request, restore_host - an encrypted successor or predecessor is no longer
+        called unreadable. For a lost key without an item, they say how to request
+        it.
       - restore_host - requests the keys again if the vault lacks or refuses the open
         request.
       - retire_host - no longer revokes the certificates of delivered or imported

@@ -227,6 +227,17 @@ def find_nonsigning_usage(name: str) -> str | None:
     return None
 
 
+def choose_outgoing_usage(name: str, successor_usage: str) -> str:
+    """Return the usage of a key of this algorithm, if its item already declares the usage of its successor.
+
+    The two differ after a change from EC (``key_agreement``) to ML-KEM (``key_transport``), for example.
+    """
+    own_usage = find_nonsigning_usage(name)
+    if own_usage and successor_usage in NONSIGNING:
+        return own_usage
+    return successor_usage
+
+
 def choose_signature_hash(name: str) -> str | None:
     """Return the name of the hash that keys of this algorithm sign with, or None if there is none to choose."""
     if name.startswith("rsa-"):

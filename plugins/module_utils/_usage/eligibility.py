@@ -154,8 +154,8 @@ def _check_key_type(evidence: Evidence) -> None:
         remedy = offer("generate a key", "replace_key", key_id=evidence.facts.key_id)
         raise SigningOnlyTypeRefused(
             f"{_describe_key(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never "
-            f"archived. For encryption, {remedy} with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
-            "(key_agreement)."
+            f"archived. For encryption, {remedy} with the algorithm rsa-3072 or ml-kem-768 (key_transport), "
+            "ec-p256 or x25519 (key_agreement)."
         )
 
 

@@ -107,13 +107,22 @@ def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[st
 def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterable[tuple[str, str | None]]:
     """Yield a description of each source that can state a key's usage, with the usage that it states or None."""
     yield "the key itself", key.usage
-    yield "keyops_keys", key.declared.get("usage")
+    yield "keyops_keys", _read_declared_usage(key)
     if key.receipt:
         yield "the host's receipt", key.receipt.usage
     if key.algorithm and key.container != WIREGUARD:  # WireGuard authenticates by key agreement
         yield "its type", _algorithms.find_only_usage(key.algorithm)
     if vault and key.key_id in vault.records:
         yield "the archive record", vault.records[key.key_id][-1].usage
+
+
+def _read_declared_usage(key: ObservedKey) -> str | None:
+    """Return the usage that the inventory gives a key. An item with another algorithm describes the key's successor."""
+    usage = key.declared.get("usage")
+    algorithm = key.declared.get("algorithm")
+    if usage and algorithm and key.algorithm and algorithm != key.algorithm:
+        return _algorithms.choose_outgoing_usage(key.algorithm, usage)
+    return usage
 
 
 def read_certificate_usages(certificate: ObservedCertificate, algorithm: str | None) -> frozenset[str]:

@@ -335,8 +335,8 @@ OPEN_TO_QUANTUM_COMPUTERS = Kind(
     severity="info",
     title="Archived keys protected only by RSA or ECDH",
     remedy=(
-        "Have the agents generate post-quantum keys (the playbook enrol), add the layer (protect), and have them "
-        "decide to destroy the shares without it."
+        "Have the agents generate post-quantum keys (keyops-agent enrol). Then run the playbook agents until it has "
+        "added the layer, and the shares without it are destroyed."
     ),
 )
 GROUP_UNPROVEN = Kind(

@@ -86,6 +86,14 @@ _UNSUPPORTED = (
     "Follow the advice in the details. Until then, the key cannot be archived or matched with its certificates: keep "
     "the file, and accept this finding."
 )
+_AWAIT_RETENTION = (
+    "This key is already replaced, and is kept for old data. Accept this finding until rotate removes the key, after "
+    "keyops_rotate_keep."
+)
+_DECLARE_REQUESTER_KEY = (
+    "This key signs the host's recovery requests, so it cannot be an ML-DSA key. Declare it in keyops_keys with usage: "
+    "signature and another algorithm, and run rotate while no request is open. If none is better, accept this finding."
+)
 _RESTRICT_CONFIGURATION = (
     "Restrict the file to root and its service; keyops_audit_fix does not change it. Replace the key unless every user "
     "of this host is trusted with it."
@@ -426,11 +434,22 @@ def _evaluate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Ite
             suffix = f" (known since: {earliest.source})"
         finding = _build_violation_finding(key, violation, suffix=suffix)
 
-        if not violation.rule.endswith(".originator_usage_period"):
+        if violation.rule.endswith((".algorithms", ".deprecated_algorithms")):
+            yield _advise_on_algorithm(finding, key, context.vault)
+        elif not violation.rule.endswith(".originator_usage_period"):
             yield finding
         elif not kept_files.is_predecessor(key, context.vault):  # A predecessor no longer protects new data.
             remedy = context.planner.advise_on_age(key, usage.name)
             yield replace(finding, remedy=remedy) if remedy else finding
+
+
+def _advise_on_algorithm(finding: Finding, key: ObservedKey, vault: ObservedVault | None) -> Finding:
+    """Replace the remedy of a finding about a key's algorithm, if generating a new key is not the answer."""
+    if kept_files.is_predecessor(key, vault):
+        return replace(finding, remedy=_AWAIT_RETENTION)
+    if key.location.endswith("/requester.key"):
+        return replace(finding, remedy=_DECLARE_REQUESTER_KEY)
+    return finding
 
 
 def _list_key_type_violations(

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, find_nonsigning_usage
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, choose_outgoing_usage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
@@ -61,13 +61,9 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
 def build_outgoing_item(item: Mapping[str, Any], algorithm: str | None) -> dict[str, Any]:
     """Return the item of key_archive for a key of this algorithm that is about to be replaced.
 
-    The declared usage is that of the new key. After a change from EC to ML-KEM, for example, the old key would be
-    refused with it, and replaced without an archive.
+    With the usage of its successor, the old key might be refused, and then replaced without an archive.
     """
-    own_usage = find_nonsigning_usage(algorithm or "")
-    if own_usage and item["usage"] in NONSIGNING:
-        return {**item, "usage": own_usage}
-    return dict(item)
+    return {**item, "usage": choose_outgoing_usage(algorithm or "", item["usage"])}
 
 
 def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:

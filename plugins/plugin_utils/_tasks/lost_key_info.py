@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
     records,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -214,11 +215,7 @@ def _inspect_host(
     unknown = [location for location in declared if location_notes.normalize(location) not in expected]
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
-        without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None, key_owner=None)
-        items: list[protocol.KeyItem] = []
-        for location in key_locations:
-            item = items_by_location.get(location_notes.normalize(location), without_secrets)
-            items.append({**item, "key": location})
+        items = [_build_item(location, items_by_location) for location in key_locations]
         return task.call(protocol.INSPECT, unknown, keys=items)
 
     locations = list(expected) if requested is None else _expand_identity_files(declared, expected)
@@ -236,6 +233,18 @@ def _inspect_host(
         locations = _expand_identity_files(declared, expected | from_receipts)
         reply = inspect_locations(locations)
     return {**expected, **from_receipts}, locations, reply
+
+
+def _build_item(location: str, items_by_location: Mapping[str, protocol.KeyItem]) -> protocol.KeyItem:
+    """Return the item with which the host inspects a location.
+
+    A successor or predecessor gets its key's passphrase. It gets no PIN, because only the vault may have named its URI.
+    """
+    normalized = location_notes.normalize(location)
+    if normalized in items_by_location:
+        return {**items_by_location[normalized], "key": location}
+    inherited = derived_items.find_recovery_options(normalized, items_by_location)
+    return protocol.KeyItem(key=location, passphrase=inherited.get("passphrase"), pin=None, key_owner=None)
 
 
 def _expand_identity_files(locations: Iterable[str], expected: Mapping[str, str]) -> list[str]:
@@ -314,6 +323,8 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
         "unreadable": f"cannot be read ({row['problem']}); {move}: {key}",
     }
     text = f"{row['key']} {texts_by_state[row['state']]}"
+    if row["state"] == "lost" and not row["named"]:
+        text += ". It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places"
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text

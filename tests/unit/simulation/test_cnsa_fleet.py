@@ -25,6 +25,13 @@ def run(world, playbook, succeeds=True, **variables):
     assert outcome.succeeded == succeeds, outcome.message or outcome.screen
 
 
+def answer_letters(world):
+    run(world, "agents", succeeds=False)  # it waits for the replies
+    for agent, letter in world.office.list_waiting_letters():
+        world.office.answer(agent, letter)
+    run(world, "agents")
+
+
 def create_ca(world):
     """Provision a CA's key and CSR, sign its root certificate with OpenSSL, and make it the fleet's issuer."""
     host = world.add_host()
@@ -51,10 +58,7 @@ def provision_fleet(world):
         set_algorithm(host.items[name], is_post_quantum=True, is_strong=True)
     run(world, "provision")
 
-    run(world, "agents", succeeds=False)  # it waits for their proofs
-    for agent, letter in world.office.list_waiting_letters():
-        world.office.answer(agent, letter)
-    run(world, "agents")
+    answer_letters(world)
 
 
 def audit(world):
@@ -81,3 +85,48 @@ def test_no_finding_before_and_after_a_rotation(simulation):
     _outcome, cbom = audit(world)
     assert cbom.find("/mail.key")["state"] == "active"
     assert cbom.resolve(f"private-key:{key_id}")["state"] == "deactivated"
+
+
+def lose_and_restore(world, host):
+    path = Path(host.items["mail"]["key"])
+    path.unlink()
+    run(world, "restore_host", keyops_host=host.name)
+    answer_letters(world)
+    run(world, "restore_host", keyops_host=host.name)
+    assert path.exists()
+
+
+def find_policy_violation(world, **variables):
+    directory = world.desk / "audit"
+    run(world, "audit", succeeds=False, keyops_audit_dir=str(directory), **variables)
+    findings = json.loads((directory / "audit.json").read_text())["findings"]
+    (finding,) = (finding for finding in findings if finding["id"] == "KL023")
+    return finding
+
+
+def test_the_requester_key_is_migrated_as_its_finding_says(simulation):
+    world = simulation.world
+    provision_fleet(world)
+    host = world.hosts[-1]
+    lose_and_restore(world, host)
+    finding = find_policy_violation(world, keyops_hosts=host.name, keyops_audit_paths=[str(host.disk)])
+    assert "Declare it in keyops_keys with usage: signature" in finding["remedy"]
+
+    host.declare("requester", {"key": finding["place"], "usage": "signature", "algorithm": "ec-p384"})
+    run(world, "rotate")
+    lose_and_restore(world, host)
+
+    run(world, "audit", keyops_audit_dir=str(world.desk / "audit"))
+
+
+def test_a_predecessor_needs_no_further_replacement(simulation):
+    world = simulation.world
+    for agent in world.office.agents.values():
+        agent.files.make_post_quantum_key(algorithm="ml-kem-1024")
+    item = world.add_host("mail").items["mail"]
+    run(world, "provision")
+    set_algorithm(item, is_post_quantum=True, is_strong=True)
+    world.variables["keyops_policy"] = "cnsa-2.0"
+    run(world, "rotate")
+
+    assert "already replaced" in find_policy_violation(world)["remedy"]

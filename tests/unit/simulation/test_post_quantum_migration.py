@@ -10,6 +10,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import mldsa, mlkem
 from simulation.player.runs import Run
+from simulation.services import PASSPHRASE
 
 
 def run(simulation, *playbooks):
@@ -55,8 +56,38 @@ def test_only_the_decryption_key_waits_for_the_agents(simulation, items):
 
 def test_an_audit_before_the_rotation_raises_no_alarm(simulation, items):
     simulation.world.office.add_post_quantum_keys()
-    simulation.run(Run("audit"))
 
-    run(simulation, "status", "rotate", "status")
+    run(simulation, "audit", "status", "rotate", "status")
 
+    assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
+
+
+@pytest.mark.parametrize("was_encrypted", [True, False])
+def test_a_request_describes_the_predecessor(simulation, was_encrypted):
+    simulation.world.office.add_post_quantum_keys()
+    host = simulation.world.add_host("mail")
+    item = host.items["mail"]
+    item.pop("passphrase", None)
+    if was_encrypted:
+        item["passphrase"] = PASSPHRASE
+    run(simulation, "provision")
+    item.update(algorithm="ml-kem-768", usage="key_transport")
+    run(simulation, "rotate")
+    item["passphrase"] = PASSPHRASE
+    (predecessor,) = host.keys_dir.glob("mail.key.*")
+    restore = Run("restore_host", {"keyops_host": host.name})
+
+    assert f"{predecessor} is already present and intact" in simulation.run(restore).screen
+
+    predecessor.unlink()
+    assert "requested only if you name it in keyops_request_places" in simulation.run(restore).screen
+
+
+def test_a_successor_without_a_csr_asks_for_the_option_request(simulation, items):
+    simulation.world.office.add_post_quantum_keys()
+    request = items["mail"].pop("request")
+    assert "Add request" in simulation.run(Run("rotate")).screen
+
+    items["mail"]["request"] = request
+    run(simulation, "rotate")
     assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
