@@ -47,7 +47,7 @@ OWN_NAME = "a file whose name and ending the collection chooses"
 
 #: By file and function, why it cannot destroy the last copy of a decryption key.
 SAFE = {
-    "agent/keyops_agent/enrolment.py": {"generate_keys": OWN_NAME, "renew": OWN_NAME, "write_public_file": OWN_NAME},
+    "agent/keyops_agent/enrolment.py": {"_save_settings": OWN_NAME, "renew": OWN_NAME, "write_public_file": OWN_NAME},
     "agent/keyops_agent/passphrases.py": {
         "change": "writes the same keys under a new passphrase, and commits before it removes the copies",
         "finish_pending_change": (
