@@ -42,7 +42,8 @@ class RotationState:
         advice: By key reference, the renewal information of its ACME server.
         sharers: By key ID, the hosts of the play that have or had a key that is not archived.
         service_rows: By key reference, what key_services has reported at the start of the run.
-        undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone.
+        undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone,
+            or a declared key has taken over its certificate file.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         instructions: What the operator must do for each successor that this task has left waiting.
     """

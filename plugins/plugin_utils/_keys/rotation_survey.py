@@ -194,12 +194,17 @@ def _warn_of_undeclared(state: RotationState, certificate_paths: Mapping[str, st
     reply = state.calls.take_reply("undeclared")
     if reply is None:
         reply = state.calls.bind("rotated_keys", [])(CERTIFICATES.name, certificate_paths)
-    state.undeclared = {key: reply.relay.get(key) for key in certificate_paths}
-    for key in sorted(certificate_paths.keys() & reply.relay.keys()):
-        reasons = due_warnings.describe_if_due(key, reply.relay[key], state.criteria.ahead)
+    declared_paths = {item["certificate"] for item in state.items.rotated.values()}
+    for key, path in sorted(certificate_paths.items()):
+        # After an item's key has moved, as when a typing error is corrected, the certificate is the new key's.
+        text = None if path in declared_paths else reply.relay.get(key)
+        state.undeclared[key] = text
+        if text is None:
+            continue
+        reasons = due_warnings.describe_if_due(key, text, state.criteria.ahead)
         if reasons == "":
             continue
-        finding = reasons or f"{certificate_paths[key]} cannot be read as its certificate"
+        finding = reasons or f"{path} cannot be read as its certificate"
         state.warnings.append(
             escape_controls(
                 f"{state.host}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and {finding}. "
