@@ -161,4 +161,6 @@ def _explain_unseen(key: _StolenKey, has_answered: bool) -> str:
         attach = offer(f"Attach {key.name}", "attach_disk", host=key.host, device=key.device)
         return f"{attach} or, if it no longer exists, list it in keyops_disks with retired: true. Run this again."
     reach = offer(f"Include the host of {key.name}", "reach_host", host=key.host)
-    return f"{reach} or, if it is gone or renamed, run retire_host with keyops_host_is_gone=true. Run this again."
+    text = "if it is gone or renamed, run retire_host with keyops_host_is_gone=true"
+    retire = offer(text, "retire_if_gone", host=key.host)
+    return f"{reach} or, {retire}. Run this again."

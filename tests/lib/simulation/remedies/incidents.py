@@ -12,7 +12,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from simulation.player.runs import Run
-from simulation.remedies.registry import action
+from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Simulation
 
 _ACCEPTED_FOR = datetime.timedelta(days=365)
@@ -27,6 +27,14 @@ def reach_host(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         host.is_reachable = True
     elif not world.is_ca_on_controller:
         world.authority.set_down(False, is_on_controller=False)
+
+
+@action
+def retire_if_gone(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Retire a name that is no longer in the inventory."""
+    if not simulation.world.find_host(remedy["host"]):
+        variables = {"keyops_host": remedy["host"], "keyops_reason": "gone", "keyops_host_is_gone": True}
+        run_and_follow(simulation, Run("retire_host", variables))
 
 
 @action

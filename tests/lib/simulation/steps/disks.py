@@ -97,5 +97,5 @@ def steal_disk_key(simulation: Simulation, choices: Choices) -> None:
     key = choices.one("key", simulation.ledger.list_disk_keys(simulation.state, host))
     manner = Manner.choose(choices)
     run = Run("compromise", {"keyops_compromised_keys": [key.key_id], "keyops_reason": "it was photographed"})
-    simulation.unfinished[f"theft of {key.name}"] = run
+    simulation.unfinished[f"theft-of-{key.name}"] = run
     simulation.run(run, manner)
