@@ -158,7 +158,8 @@ def _check_names(item: KeyItem, option: FileOption, path: str, key_id: str) -> N
     # An interrupted switch has already linked the file to the name under which it is kept.
     own_links = 2 if rotation_files.is_same_file(path, old_path) else 1
     if status.st_nlink > own_links:
-        raise FileError(f"{path}: {key_file_warnings.explain_hard_links()}")
+        remedy = offer(key_file_warnings.explain_hard_links(), "remove_links", path=path)
+        raise FileError(f"{path}: {remedy}")
 
 
 def _check_writable(path: str) -> None:

@@ -181,6 +181,16 @@ def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 
 @action
+def remove_links(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Delete the other hard links of a file."""
+    path = Path(remedy["path"])
+    host = simulation.world.find_host(remedy["from"])
+    for other in list(host.disk.rglob("*")):
+        if other != path and other.is_file() and other.samefile(path):
+            other.unlink()
+
+
+@action
 def update_chain(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Replace what follows the first certificate in a file with the CA's current certificate."""
     path = Path(remedy["path"])
