@@ -241,6 +241,8 @@ releases:
         are no longer cut short.
       - audit - no longer calls ML-DSA and ML-KEM keys unreadable, or asks to archive
         a recovery agent's own keys (KL010).
+      - audit - a key that was removed on purpose is no longer reported as lost after
+        its host was renamed. ``private_key_info`` marks its receipt as ``removed``.
       - audit - successors, predecessors, delivered keys and certificates that are
         kept on purpose cause no findings. A backup in the state directory no longer
         hides a missing certificate.
