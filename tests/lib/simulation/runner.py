@@ -15,8 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
-from simulation import checks, faults, knowledge
+from simulation import checks, faults, knowledge, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
@@ -27,9 +26,6 @@ from simulation.hosts import Host
 from simulation.ledger import Key, Ledger
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
-
-#: Instead of 600,000, which would take longer than the rest of a step.
-_PBKDF2_ITERATIONS = 1000
 
 
 @dataclass(frozen=True)
@@ -177,5 +173,5 @@ class Simulation:
 @contextlib.contextmanager
 def start(directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> Iterator[Simulation]:
     """Provide a simulation whose clock the product uses."""
-    with clock.install(), mock.patch.object(pbes2.encrypt, "__defaults__", (_PBKDF2_ITERATIONS,)):
+    with clock.install(), speedups.install():
         yield Simulation(directory, clock, play, trace)

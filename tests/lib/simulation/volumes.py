@@ -26,6 +26,8 @@ class Volume:
         self.item = {"device": str(path), "passphrase": luks_images.PASSPHRASE}
         self._detached_path = path.with_suffix(".detached")
         self._tested: dict[tuple, bool] = {}
+        self._content = b""
+        self._version = b""
 
     @property
     def is_attached(self) -> bool:
@@ -41,7 +43,11 @@ class Volume:
 
     def read_version(self) -> bytes:
         """Return a value that changes with the image."""
-        return b"%d" % zlib.crc32(self.path.read_bytes())
+        content = self.path.read_bytes()
+        if content != self._content:  # a comparison is much faster than a checksum
+            self._content = content
+            self._version = b"%d" % zlib.crc32(content)
+        return self._version
 
     def opens(self, secret: bytes | str) -> bool:
         """Return whether cryptsetup accepts a secret."""
