@@ -63,7 +63,8 @@ def _offer_certification(text: str, key: PlannedKey) -> str:
     """Return the remedy for a successor that needs a certificate from the operator."""
     files = _describe_uncertified(key)
     if not files["request"]:
-        text = "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
+        # Not offered to programs: only a person can choose the subject.
+        return "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
     return offer(text, "certify", request=files["request"], certificate=files["certificate"])
 
 

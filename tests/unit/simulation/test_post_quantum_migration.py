@@ -86,7 +86,9 @@ def test_a_request_describes_the_predecessor(simulation, was_encrypted):
 def test_a_successor_without_a_csr_asks_for_the_option_request(simulation, items):
     simulation.world.office.add_post_quantum_keys()
     request = items["mail"].pop("request")
-    assert "Add request" in simulation.run(Run("rotate")).screen
+    outcome = simulation.run(Run("rotate"))
+    assert "Add request" in outcome.screen
+    assert "certify" not in [remedy["action"] for remedy in outcome.remedies]
 
     items["mail"]["request"] = request
     run(simulation, "rotate")
