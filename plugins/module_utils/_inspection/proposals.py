@@ -322,7 +322,7 @@ def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
     if found.key.is_unsupported:
         return str(found.key.error)
     if found.key.facts is None and not found.key.encrypted:
-        return f"it cannot be read ({found.key.error}); repair it. It may be the only copy of a key"
+        return f"it cannot be read ({found.key.error}); repair it if it is damaged. It may be the only copy of a key"
     return None
 
 
