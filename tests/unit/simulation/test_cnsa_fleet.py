@@ -23,6 +23,7 @@ def run(world, playbook, succeeds=True, **variables):
     with mock.patch.dict(os.environ, world.build_environment()):
         outcome = playbooks.play(world.build_site(), Run(playbook, variables))
     assert outcome.succeeded == succeeds, outcome.message or outcome.screen
+    return outcome
 
 
 def answer_letters(world):
@@ -87,12 +88,16 @@ def test_no_finding_before_and_after_a_rotation(simulation):
     assert cbom.resolve(f"private-key:{key_id}")["state"] == "deactivated"
 
 
-def lose_and_restore(world, host):
-    path = Path(host.items["mail"]["key"])
-    path.unlink()
+def restore(world, host):
     run(world, "restore_host", keyops_host=host.name)
     answer_letters(world)
     run(world, "restore_host", keyops_host=host.name)
+
+
+def lose_and_restore(world, host):
+    path = Path(host.items["mail"]["key"])
+    path.unlink()
+    restore(world, host)
     assert path.exists()
 
 
@@ -117,6 +122,23 @@ def test_the_requester_key_is_migrated_as_its_finding_says(simulation):
     lose_and_restore(world, host)
 
     run(world, "audit", keyops_audit_dir=str(world.desk / "audit"))
+
+
+def test_a_requester_key_that_was_declared_as_ml_dsa_is_replaced(simulation):
+    world = simulation.world
+    host = world.add_host("mail")
+    item = {"key": f"{host.disk}/state/requester.key", "usage": "signature", "algorithm": "ml-dsa-87"}
+    host.declare("requester", item)
+    run(world, "provision")
+    path = Path(host.items["mail"]["key"])
+    path.unlink()
+    assert "P-384" in run(world, "restore_host", succeeds=False, keyops_host=host.name).message
+
+    item["algorithm"] = "ec-p384"
+    run(world, "rotate", succeeds=False)  # it reports the lost key, and replaces the other
+    restore(world, host)
+
+    assert path.exists()
 
 
 def test_a_predecessor_needs_no_further_replacement(simulation):

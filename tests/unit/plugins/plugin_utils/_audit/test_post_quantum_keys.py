@@ -96,6 +96,7 @@ def test_unsupported_keys_are_named(tmp_path, write_key, audit, monkeypatch, alg
         outcome = audit({"web1": found}, weak_keys="auto")["audit"]
         [finding] = outcome["findings"]
         assert finding["id"] == "KL024" and cause in finding["detail"] and "repair" not in finding["remedy"]
+        assert algorithm in finding["detail"], "the name is not capitalized at the start of a sentence"
         assert outcome["keys"][0]["algorithm"] == algorithm
         [obstacle] = found["proposals"][0]["obstacles"]
         assert cause in obstacle and "repair" not in obstacle
