@@ -53,15 +53,17 @@ LONG_HISTORIES = {
 if soak.FACTOR > 1:
     HISTORIES.update(LONG_HISTORIES)
 #: The most lines that a successful run prints before its recap, with the CA on the controller. A task adds three.
+#: The long histories are exempt: their exports and further keys need more tasks and lines.
 MAX_LINES = {"provision": 55, "compromise": 103, "retire_host": 95}
 
 
 @pytest.mark.parametrize("name", HISTORIES)
 def test_ansible_ends_in_the_same_state(name):
     commands = history.parse(HISTORIES[name])
+    play = real_ansible.play if name in LONG_HISTORIES else play_briefly
 
     simulated = history.replay(commands)
-    real = history.replay(commands, play_briefly, RealClock())
+    real = history.replay(commands, play, RealClock())
 
     assert (simulated.detail, real.detail) == ("", "")
     assert simulated.commands == real.commands == commands

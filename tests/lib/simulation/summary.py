@@ -12,6 +12,9 @@ from simulation import pki
 from simulation.checks import serving
 from simulation.runner import Simulation
 
+#: IDs, and the time in the name of an earlier audit's file.
+_VARYING = re.compile(r"[0-9a-f]{8,}|\d{4}-\d\d-\d\dT\d{6}Z")
+
 
 def make_readable(simulation: Simulation, text: str) -> str:
     """Return a text with the keys' names instead of their IDs, and with paths relative to the world's directory."""
@@ -35,4 +38,4 @@ def describe_world(simulation: Simulation) -> list[str]:
         for name in serving.list_serving_keys(host):
             key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
             lines.append(f"{name} on {host.name} presents {key_id}")
-    return sorted(re.sub("[0-9a-f]{8,}", "*", make_readable(simulation, line)) for line in lines)
+    return sorted(_VARYING.sub("*", make_readable(simulation, line)) for line in lines)
