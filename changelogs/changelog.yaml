@@ -166,11 +166,15 @@ releases:
         update their runner.
       - Upgrade step 8 - if you have ever merged a change of agents into a restored
         vault, keep the merged copy and the backup, because the new shares may be
-        useless. Before the old shares are destroyed, have each agent run ``prove``
-        with a ``keyops_proof_sample`` of at least their number of shares.
+        useless. Before the old shares are destroyed, have each agent check all their
+        shares with the playbook ``prove`` and ``-e keyops_proof_sample=1000000``.
+        For this they need Ansible, and the vault or a copy of it (``docs/reference/playbooks.md``).
+        If a proof fails, do not approve the destruction.
       - Upgrade step 9 - if you have ever recovered a rotation's successor or predecessor,
-        check its file. It was written without the passphrase, mode, owner and group
-        of its key's item.
+        check its file (the key's path with ``.next`` or 16 hexadecimal digits appended).
+        It was written without the passphrase, mode, owner and group of its key's
+        item, and ``audit`` does not report that. Move it aside, recover it again
+        with ``keyops_request_places``, and delete the file that you moved.
       - all playbooks - a ``--limit`` that excludes the hosts that a playbook needs
         is an error; the run used to do nothing and succeed. Add ``localhost`` for
         those that run on the controller, such as ``status``. ``--limit`` no longer
@@ -206,7 +210,8 @@ releases:
         report replaces only an earlier report.
       - policy - with the profile ``cnsa-2.0``, an agent with an ML-KEM-768 key causes
         a warning and an audit finding (the new rule ``minimum_layer_algorithm``).
-        Have them enrol with ``--algorithm post_quantum ml-kem-1024``.
+        Have them enrol with ``--algorithm post_quantum ml-kem-1024`` in another
+        ``--dir``, and hand their shares over to these keys (``docs/reference/agents.md``).
       - private_key, provision - a new key file named ``*.jks``, ``*.keystore`` or
         ``*.pkcs12`` is a PKCS#12 keystore instead of PEM.
       - rotate - a key that every user can read, or whose owner or group cannot be

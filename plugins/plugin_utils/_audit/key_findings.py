@@ -87,8 +87,8 @@ _UNSUPPORTED = (
     "the file, and accept this finding."
 )
 _AWAIT_RETENTION = (
-    "This key is already replaced, and is kept for old data. Accept this finding until rotate removes the key, after "
-    "keyops_rotate_keep."
+    "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "
+    "the key. rotate removes it only if keyops_rotate_keep or the policy sets a period."
 )
 _DECLARE_REQUESTER_KEY = (
     "This key signs the host's recovery requests, so it cannot be an ML-DSA key. Declare it in keyops_keys with usage: "

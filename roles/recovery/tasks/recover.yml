@@ -65,7 +65,7 @@
   ansible.builtin.debug:
     msg: >-
       The archive also has certificates of {{ __keyops_without_file | join(', ') }}. To restore them, set certificate for these keys in
-      keyops_keys, and run this again.
+      keyops_keys (for a key that was rotated: in keyops_recover_keys), and run this again.
   vars:
     __keyops_without_file: >-
       {{ keyops_recover_keys | default(__keyops_destinations) | rejectattr('certificate', 'defined')
