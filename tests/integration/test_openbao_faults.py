@@ -12,6 +12,7 @@ the next run finishes.
 from __future__ import annotations
 
 import itertools
+import json
 import os
 import secrets
 import time
@@ -19,7 +20,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
+import jinja2
 import pytest
 import soak
 import story
@@ -31,7 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
-_ARCHIVER = """
+_TEMPLATES = Path(__file__).parents[2] / "roles/vault/templates"
+#: With this policy, every call reads all records, because it may not read the notes about key locations.
+_ARCHIVER_WITHOUT_NOTES = """
 path "{mount}/data/records/*" {{ capabilities = ["create", "read"] }}
 path "{mount}/data/events/*" {{ capabilities = ["create", "read"] }}
 path "{mount}/data/signing/*" {{ capabilities = ["create", "read"] }}
@@ -70,7 +75,7 @@ def _cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FaultyCluster
 @pytest.fixture(name="all_runs", scope="module")
 def _all_runs(cluster: FaultyCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runs]:
     """One vault; at the end everything in it is still the same, and its log verifies."""
-    token = cluster.token(_MOUNT, _ARCHIVER.format(mount=_MOUNT))
+    token = cluster.token(_MOUNT, _render_archiver_policy())
     scene, server = story.create_scene(tmp_path_factory.mktemp("scene")), OutsideServer(cluster, _MOUNT)
     # What this process has imported, the forked ones need not import again.
     first = scene.machine("first")
@@ -92,6 +97,14 @@ def _runs(cluster: FaultyCluster, all_runs: Runs) -> Iterator[Runs]:
     runs = replace(all_runs)
     yield runs
     all_runs.usual = runs.usual
+
+
+def _render_archiver_policy() -> str:
+    """Return the policy that the role vault installs."""
+    environment = jinja2.Environment(loader=jinja2.FileSystemLoader(_TEMPLATES), undefined=jinja2.StrictUndefined)
+    environment.filters["to_json"] = json.dumps
+    template = environment.get_template("archiver.hcl.j2")
+    return template.render(mount=_MOUNT, approle=f"auth/approle/role/{_MOUNT}", renews=False)
 
 
 def _options(cluster: FaultyCluster, mount: str = _MOUNT, **login: object) -> dict:
@@ -120,6 +133,12 @@ def _repeat(
         if number >= least and (until(errors) or time.monotonic() > deadline):
             break
     return errors
+
+
+def test_an_outdated_policy_still_archives(cluster: FaultyCluster, runs: Runs) -> None:
+    token = cluster.token("outdated", _ARCHIVER_WITHOUT_NOTES.format(mount=_MOUNT))
+    runs.options = lambda: _options(cluster, token=token)
+    assert not any(batch.error for batch in runs.run(nullcontext, (0, 0)))
 
 
 def test_lost_answers(cluster: FaultyCluster, runs: Runs) -> None:
@@ -156,13 +175,13 @@ def test_spent_login(cluster: FaultyCluster, runs: Runs, seconds: int) -> None:
 
 def test_spent_token(cluster: FaultyCluster, runs: Runs) -> None:
     """A token that somebody has given ends in the middle of a run: that is told, and the next one finishes."""
-    tokens = [cluster.token(_MOUNT, _ARCHIVER.format(mount=_MOUNT))]
+    tokens = [cluster.token(_MOUNT, _render_archiver_policy())]
     runs.options = lambda: _options(cluster, token=tokens[-1])
 
     @contextmanager
     def revoked() -> Iterator[None]:
         cluster.root("POST", "auth/token/revoke", {"token": tokens[-1]})
-        tokens.append(cluster.token(_MOUNT, _ARCHIVER.format(mount=_MOUNT)))
+        tokens.append(cluster.token(_MOUNT, _render_archiver_policy()))
         yield
 
     errors = _repeat(runs, revoked, until=bool)
