@@ -30,6 +30,8 @@ await_run() {
     systemctl start "$job.timer"
     while invocation="$(read_property "$job.service" InvocationID)" && [ "$invocation" = "$previous" ]; do sleep 5; done
     systemctl stop "$job.timer"
+    # Under emulation, polling with systemctl would take much of the job's CPU.
+    tail --follow --sleep-interval 5 --pid "$(read_property "$job.service" ExecMainPID)" /dev/null
     while [ "$(read_property "$job.service" ActiveState)" = activating ]; do sleep 5; done
 }
 
