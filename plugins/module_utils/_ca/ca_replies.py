@@ -73,7 +73,7 @@ def _split_objects(data: bytes) -> list[bytes]:
             return [canonical.decode_base64(compact.decode())]
         if data[:2] == b"\x30\x80":  # PKCS#7 of indefinite length
             return [data]
-        if data[:1] == b"\x30":
+        if der.looks_like_sequence(data):
             return [element.whole for element in der.read(der.write(der.SEQUENCE, data)).children()]
     raise FormatError(pem.explain_missing_block(pem.normalize_text(data), "CERTIFICATE"))
 

@@ -88,7 +88,7 @@ def is_only_pem_or_der(content: bytes) -> bool:
 
     A configuration file with embedded PEM does not qualify, because it must not be replaced.
     """
-    if content[:1] == b"\x30" and not pem.looks_like_pem(content):
+    if der.looks_like_sequence(content) and not pem.looks_like_pem(content):
         return True
 
     other_text, block_count = _PEM_BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))

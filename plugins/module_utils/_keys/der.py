@@ -11,6 +11,7 @@ to import than twenty keys take to read (docs/adr/0003-own-strict-der.md).
 from __future__ import annotations
 
 import functools
+import re
 from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -26,6 +27,8 @@ SET = 0x31
 #: Input may be untrusted. These limits keep the work proportional to its size.
 _MAX_CHILDREN = 20_000
 _MAX_OID_SIZE = 64
+#: The tag of a SEQUENCE, soon followed by a tag or length that does not occur in ASCII text.
+_SEQUENCE_START = re.compile(rb"\x30[ -~\s]{0,15}[^ -~\s]")
 
 
 class Element(NamedTuple):
@@ -66,6 +69,11 @@ class Element(NamedTuple):
         if body[:1] != b"\x00":
             raise FormatError("DER: a bit string does not hold whole bytes")
         return body[1:]
+
+
+def looks_like_sequence(data: bytes) -> bool:
+    """Return whether data begins like a SEQUENCE, valid or not. Its tag alone is also the character 0."""
+    return _SEQUENCE_START.match(data) is not None
 
 
 def read(data: bytes) -> Element:

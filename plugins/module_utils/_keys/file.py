@@ -188,7 +188,7 @@ def _detect_der_format(data: bytes) -> _KeyFile:
     except FormatError as error:
         if b"AGE-SECRET-KEY-" in data:
             raise FormatError(f"it is an age identity file; {offer('set format: age', 'correct')}") from error
-        cause = error if data[:1] == b"\x30" else pem.explain_missing_block(data, "PRIVATE KEY")
+        cause = error if der.looks_like_sequence(data) else pem.explain_missing_block(data, "PRIVATE KEY")
         raise FormatError(f"not a private key in PEM or DER: {cause}") from error
 
     if tags[:3] == [der.INTEGER, der.SEQUENCE, der.OCTET_STRING]:

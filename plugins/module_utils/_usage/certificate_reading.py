@@ -52,7 +52,7 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     Raises:
         FormatError: There is no certificate or CSR, or one is invalid.
     """
-    if _is_der(data) or (data[:1] == b"\x30" and not pem.looks_like_pem(data)):
+    if _is_der(data) or (der.looks_like_sequence(data) and not pem.looks_like_pem(data)):
         blocks = [data]
     else:
         try:

@@ -102,6 +102,7 @@ CAUSES = {
     "base64 twice": (base64.b64encode, "b64decode"),
     "a web page": (lambda text: b"<!DOCTYPE html><html><body>Not found", "web page"),
     "a path": (lambda text: b"/etc/ssl/a.pem\n", "path"),
+    "text that begins as DER does": (lambda text: b"0 keys were found\n", "no PEM block"),
     "empty": (lambda text: b"\n", "empty"),
 }
 

@@ -164,9 +164,12 @@ def test_adopt_names_the_identity_that_prevents_it(site, obstacle):
     assert obstacle in text
 
 
+@pytest.mark.parametrize("first_byte", [b"\x08", b"\xd0"], ids=["letter", "zero, as in DER"])
 @pytest.mark.parametrize("name", WIREGUARD)
-def test_a_wireguard_key_authenticates(site, name):
-    key = x25519.X25519PrivateKey.generate()
+def test_a_wireguard_key_authenticates(site, name, first_byte):
+    key = x25519.X25519PrivateKey.from_private_bytes(
+        first_byte + x25519.X25519PrivateKey.generate().private_bytes_raw()[1:]
+    )
     path = write(site, name, WIREGUARD[name].format(encode_wireguard(key)), 0o644)
     (row,) = site.search()["results"]
     assert (row["key_id"], row["usage"], row["archivable"]) == (
