@@ -207,6 +207,9 @@ class RotationState:
         progress = self.progress.of(key)
         progress.outcome = "overtaken"
         progress.is_stopped = True
+        # An order would replace the other run's certificate, and neither run would notify the services of that.
+        requests = self.progress.requests
+        requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
         self.warnings.append(f"{self.host}: another run has changed {key} meanwhile, so this run leaves it to that one")
 
     def mark_replaced(self, key: str, outcome: str) -> None:
