@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 #: The number of keys between two progress messages.
 _PROGRESS_INTERVAL = 5000
@@ -102,6 +103,7 @@ def _add_missing_layers(
         if path.endswith(f"/{canonical.hash_bytes(content)}"):
             shares[path] = content
 
-    if not task.check_mode:
+    # In check mode, recovery_agents plans its next steps from a view that must include these shares.
+    if not task.check_mode or isinstance(task.vault, PredictedVault):
         task.vault.create(stored_shares.add_layers(shares, recipients))
     return Counter(path.split("/")[1] for path in shares)
