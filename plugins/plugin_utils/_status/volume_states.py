@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import VolumeRow, VolumeSummary
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.released_disk_keys import Release
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
@@ -34,6 +35,7 @@ WITHDRAWN = "withdrawn"
 STATES = (PROTECTED, RELEASED, BANNED, NOT_CHECKED, STALE, NOT_RECOVERABLE, UNTESTED, WITHDRAWN)
 #: The volume has lost the protection that it had, so the status fails.
 FAILING = (STALE, NOT_RECOVERABLE)
+_NEEDS_NEW_KEY = (*FAILING, RELEASED, BANNED)
 _MAX_EXAMPLES = 3
 
 
@@ -55,6 +57,9 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
             state, detail = (
                 _find_loss(note, survey) or _find_exposure(opening_ids, banned, releases) or _read_check(note)
             )
+            if state in _NEEDS_NEW_KEY and not note.is_checked:
+                remedy = offer("attach it before the next run", "attach_disk", host=host, device=note.device)
+                detail += f"; the device was absent or unreadable, so {remedy}"
             rows[host, uuid] = VolumeRow(
                 host=host, uuid=uuid, device=note.device, key_id=note.key_id, state=state, detail=detail
             )
