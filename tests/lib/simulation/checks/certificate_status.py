@@ -20,7 +20,7 @@ _TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
 def check_status_of_certificates(step: Transition) -> Iterator[str]:
     """Compare the status with the certificate files and the CRL."""
-    if not step.is_success_of("provision", "rotate") or step.fault or not step.world.vault_path.exists():
+    if not step.is_success_of("provision", "rotate", "deliver") or step.fault or not step.world.vault_path.exists():
         return
     if step.before.vault.objects == step.after.vault.objects and not step.list_changed_files():
         return
@@ -42,8 +42,22 @@ def _uses_the_ca(host: Host) -> bool:
     return any("request" in item and "issuer" not in item for item in host.list_present_items().values())
 
 
+def _list_observed_items(step: Transition, host: Host) -> list[dict]:
+    """Return the items whose status the run must update. provision skips delivered keys, and deliver all others."""
+    delivered = set()
+    for export in host.variables.get("keyops_exports", ()):
+        delivered.update(entry["key"] for entry in export["keys"] if entry["key"] not in step.after.files)
+
+    items = list(host.items.values())
+    if step.run.playbook == "provision":
+        return [item for item in items if item["key"] not in delivered]
+    if step.run.playbook == "deliver":
+        return [item for item in items if item["key"] in delivered]
+    return items
+
+
 def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator[str]:
-    for item in host.items.values():
+    for item in _list_observed_items(step, host):
         row = rows.get(item["key"])
         detail = f"for {item['key']}, it has {row}"
         chain = _read_chain(step, item)
