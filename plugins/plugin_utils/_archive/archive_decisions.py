@@ -94,6 +94,7 @@ class ArchiveSpec:
         host: The task's host. Only the host that has proved possession of a key may add certificates to its archive.
         declined_handovers: By agent ID, a sentence about each agent whose handover was declined.
         layered_ids: The agents whose shares get the post-quantum layer.
+        unrecoverable_key_ids: The keys whose old groups do not suffice after a declined handover.
     """
 
     key_owner: str
@@ -102,6 +103,7 @@ class ArchiveSpec:
     host: str = ""
     declined_handovers: Mapping[str, str] = field(default_factory=dict)
     layered_ids: Collection[str] = ()
+    unrecoverable_key_ids: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -233,11 +235,12 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
     archives = vault_facts.list_intact(desired.key_id)
     own_archives = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
     declined_agent_ids = find_new_agents(desired.key_id, vault_facts, spec.declined_handovers)
+    is_recoverable = desired.key_id not in spec.unrecoverable_key_ids
 
     differences = []
     for archive in own_archives:
         outdated = _list_differences(archive, desired, spec)
-        if declined_agent_ids:
+        if declined_agent_ids and is_recoverable:
             outdated = tuple(name for name in outdated if name != "recovery_groups")
         differences.append(outdated)
 
@@ -250,6 +253,8 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
 
     if declined_agent_ids:
         message = f"it is not archived again, because {spec.declined_handovers[declined_agent_ids[0]]}"
+        if not is_recoverable:
+            message = f"the agents in the inventory cannot recover it, and {message}"
         refusal: ErrorRow = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5

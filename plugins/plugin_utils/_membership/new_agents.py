@@ -10,11 +10,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import find_new_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -24,18 +28,23 @@ class UnconfirmedAgents:
 
     Attributes:
         declined: By agent ID, the cause and the remedy for each agent whose handover was declined.
+        unrecoverable_key_ids: After a decline, the archived keys for which today's agents are no quorum.
         warnings: One warning for each agent whose handover is pending or was declined.
     """
 
     declined: dict[str, str] = field(default_factory=dict)
+    unrecoverable_key_ids: frozenset[str] = frozenset()
     warnings: list[str] = field(default_factory=list)
 
 
-def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysInVault) -> UnconfirmedAgents:
+def read_unconfirmed(
+    vault: Vault, groups: Sequence[RecoveryGroup], options: Sequence[GroupOption], known: KeysInVault
+) -> UnconfirmedAgents:
     """Find the new recovery agents to whom the transfer of secret shares is still pending, or was declined.
 
     An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. The result has a
     warning for each, and also for agents who already have shares although the transfer to them was declined.
+    ``options`` is the option ``recovery_groups``, which also names the lost agents.
     """
     names = {}
     for group in groups:
@@ -52,6 +61,8 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
             found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
         elif handover.state == handover_states.PENDING:
             found.warnings.append(_describe_pending(names[agent_id]))
+    if found.declined:
+        found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
 
     # A scheduled run may have given the agent shares while the handover was still pending.
     holder_ids: set[str] = set()
@@ -64,12 +75,28 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
     return found
 
 
+def _find_unrecoverable(known: KeysInVault, roster: Roster) -> frozenset[str]:
+    """Return the IDs of the keys that have no intact archive with a quorum of the inventory's agents."""
+    recoverable = set()
+    for key_id in known.revisions:
+        for archive in known.list_intact(key_id):
+            if any(_has_quorum(group, roster) for group in archive.groups):
+                recoverable.add(key_id)
+    return frozenset(known.revisions.keys() - recoverable)
+
+
+def _has_quorum(group: RecordedGroup, roster: Roster) -> bool:
+    present = [agent for agent in group.agents if roster.find(agent) and not roster.is_lost(group.name, agent)]
+    return len(present) >= group.threshold
+
+
 def _describe_declined(agent: str, detail: str) -> str:
     """Return the cause and remedy for a new recovery agent to whom the transfer of secret shares was declined."""
+    remedy = offer("and run the playbook agents", "run", playbook="agents")
     return (
         f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). New keys are still "
         "archived to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
-        "answered again, or have the agent enrol with new keys, and run the playbook agents"
+        f"answered again, or have the agent enrol with new keys, {remedy}"
     )
 
 

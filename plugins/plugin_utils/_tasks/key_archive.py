@@ -155,10 +155,16 @@ def run(
     warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
 
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
-    unconfirmed = new_agents.read_unconfirmed(task.vault, groups, vault_facts)
+    unconfirmed = new_agents.read_unconfirmed(task.vault, groups, params["recovery_groups"] or [], vault_facts)
     warnings += unconfirmed.warnings
     spec = ArchiveSpec(
-        params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined, recipients.keys()
+        params["key_owner"],
+        groups,
+        _build_policy_check(task),
+        task.host,
+        unconfirmed.declined,
+        recipients.keys(),
+        unconfirmed.unrecoverable_key_ids,
     )
     if owners:
         key_owners: list[str | None] = [owners[str(row["key_id"])] for row in rows]

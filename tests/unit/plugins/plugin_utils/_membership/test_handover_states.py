@@ -147,6 +147,19 @@ def test_a_key_that_must_be_sealed_again_is_refused(firm, declined):
     assert "dora" not in list_agents(firm)
 
 
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_a_key_whose_old_group_has_no_quorum_is_refused(firm, declined, check_mode):
+    firm.lose(ben="emil")
+    result = archive(firm, check_mode=check_mode)
+    assert result["failed"]
+    assert "the agents in the inventory cannot recover it" in result["msg"]
+    assert "dora" not in list_agents(firm)
+
+    firm.replace("office", "dora", "anna")
+    assert archive(firm)["changed"]
+    assert "emil" in list_agents(firm)
+
+
 def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
     assert "If the inventory has the wrong agent.yml, replace it" in join_lines(archive(firm)["warnings"])
     firm.replace("office", "dora", "emil")
