@@ -88,7 +88,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@$(MAKE) machine
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
-	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) -j 2 \
+	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
 		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
 
 .PHONY: repetitions
@@ -200,10 +200,10 @@ run-unit-host:
 	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest $(slowest) tests/unit/plugins/module_utils tests/unit/test_vectors.py
 
 .PHONY: simulate
-simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; REPLAY=file repeats a list of commands)
+simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
 	$(step) "simulation of a fleet"
 	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage simulate python -m simulation \
-		--histories $(or $(HISTORIES),12) --steps $(or $(STEPS),40) $(if $(REPLAY),--replay "$(REPLAY)")
+		--histories $(or $(HISTORIES),12) --steps $(or $(STEPS),40) $(if $(REPLAY),--replay "$(REPLAY)") $(if $(KEEP_GOING),--keep-going)
 
 .PHONY: story
 story: collection ## Run the demo on the oldest ansible-core
