@@ -97,8 +97,10 @@ def _find_chain_expiry(options: KeyOptions, certificate: InstalledCertificate, c
     # A CA that outlasts one of its cross-signed certificates sends that until it expires.
     may_resend = options.issuer_not_after is None or certificate.issuer_id == options.issuer_id
     if not futility and may_resend and _was_just_sent(certificate, lead_time, criteria):
-        remedy = offer("Put the CA's current chain into", "update_chain", path=str(options.certificate))
-        futility = f"It came with the present certificate. {remedy} {options.certificate}"
+        futility = "It came with the present certificate"
+        if options.certificate:  # callers that only ask whether it is due give no path
+            remedy = offer("Put the CA's current chain into", "update_chain", path=options.certificate)
+            futility += f". {remedy} {options.certificate}"
     is_overdue = end - lead_time / 2 <= criteria.now
     yield Reason(f"a CA certificate in its chain expires at {times.format_time(end)}", is_overdue, futility)
 

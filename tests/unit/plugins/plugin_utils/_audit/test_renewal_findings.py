@@ -12,6 +12,7 @@ import gathered_facts as made
 import pytest
 import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
@@ -97,6 +98,14 @@ def test_the_remedy_follows_the_plan(audit, days, options, facts, remedy):
 
     (finding,) = select(result)
     assert remedy in finding["remedy"]
+
+
+def test_programs_are_offered_only_the_path_of_the_expiring_chain(audit, monkeypatch):
+    monkeypatch.setattr(_remedies, "_offers", {})
+    result = audit({"web1": build_host(0, 200, 2)}, declared={"web1": [ITEM]}, renewal=WITH_ISSUER)
+
+    (finding,) = select(result)
+    assert [remedy["path"] for remedy in _remedies.attach(finding)["remedies"]] == ["/k.pem"]
 
 
 @pytest.mark.parametrize(("selector", "playbook"), [("object=sign", "rotate"), ("id=%01", "provision")])
