@@ -11,8 +11,8 @@ warning, and the next run makes up for it.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass, fields
-from typing import Any
+from dataclasses import asdict, dataclass
+from typing import Any, get_type_hints
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -45,6 +45,7 @@ class Certificate:
         ca_id: Its authority key identifier in hexadecimal, or empty.
         chain_not_after: When the CA certificates that are installed with it expire, or empty.
         recipients: Its email addresses, separated by spaces, if it allows encryption.
+        is_self_signed: Whether it is its own issuer, as a root certificate is.
     """
 
     key_id: str
@@ -55,6 +56,7 @@ class Certificate:
     not_after: str
     chain_not_after: str
     recipients: str = ""
+    is_self_signed: bool = False
 
 
 @dataclass
@@ -82,7 +84,7 @@ class ObservedKey:
 #: By key reference.
 ObservedKeys = dict[str, ObservedKey]
 _KEY_FIELDS = {"certificate": dict, "ahead": str, "has_services": bool, "is_pending": bool}
-_CERTIFICATE_FIELDS = {member.name: str for member in fields(Certificate)}
+_CERTIFICATE_FIELDS = get_type_hints(Certificate)
 
 
 def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:
@@ -99,6 +101,7 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             not_after=times.format_time(not_after),
             chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
             recipients=_read_recipients(installed),
+            is_self_signed=installed.description["self_signed"],
         )
     except (CertificateRefused, FormatError):
         return None
@@ -208,7 +211,8 @@ def _parse_key(members: Mapping[str, Any]) -> ObservedKey:
     return ObservedKey(certificate, members["ahead"], members["has_services"], members["is_pending"])
 
 
-def _parse_certificate(members: Mapping[str, str]) -> Certificate:
+def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:
+    members = {"is_self_signed": False, **stored}  # that member is optional
     canonical.check_fields(members, _CERTIFICATE_FIELDS, "a certificate")
     certificate = Certificate(**members)
     check_digest(certificate.key_id)

@@ -148,6 +148,8 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
     """Describe the issuers of these certificates, beginning with those whose dates are known."""
     by_ca: dict[tuple[str, str], list[Certificate]] = {}
     for certificate in certificates:
+        if certificate.is_self_signed:
+            continue  # no CA renews it. A root's own lifetime would make that CA due from its first day
         by_ca.setdefault((certificate.issuer, certificate.ca_id), []).append(certificate)
     dates_by_id = observed_cas.read_all(vault, {ca_id for _name, ca_id in by_ca if ca_id})
     mounts_by_id = {}

@@ -5,13 +5,16 @@
 """The playbook status reports certificates, services and CAs on a controller that has only the vault."""
 
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from cryptography import x509
+from declared_ca import declare_root_ca
 from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.screen import list_sections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
@@ -69,6 +72,33 @@ def test_the_ca_is_due_when_rotations_warn_of_it(simulation):
     simulation.world.authority.renew()
     simulation.run(Run("rotate"))
     assert read_summary(simulation)["cas"][0]["state"] == "valid"
+
+
+@pytest.mark.parametrize("key_identifiers", ["", "subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid:always"])
+def test_a_root_in_the_inventory_is_listed_once_and_is_not_due(simulation, tmp_path, key_identifiers):
+    world = simulation.world
+    (tmp_path / "extensions").write_text(f"{key_identifiers}\n")
+    declare_root_ca(world, "-extfile", tmp_path / "extensions")
+    world.add_host("api")
+    for playbook in ("provision", "rotate"):
+        assert playbooks.play(world.build_site(), Run(playbook)).succeeded
+
+    (ca,) = read_summary(simulation)["cas"]
+    assert (ca["state"], ca["certificate_count"]) == ("valid", 1)
+    assert read_states(simulation) == {"ca": "valid", "api": "valid"}
+
+
+def test_a_certificate_that_was_recorded_without_its_optional_member_is_read(simulation):
+    def dump_without_member(observed):
+        members = dump(observed)
+        members["certificate"].pop("is_self_signed", None)
+        return members
+
+    dump = observed_keys._dump
+    with mock.patch.object(observed_keys, "_dump", dump_without_member):
+        provision(simulation, "api")
+
+    assert read_states(simulation) == {"api": "valid"}
 
 
 def test_a_failed_renewal_is_not_reported_as_healthy(simulation):

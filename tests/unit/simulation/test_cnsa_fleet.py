@@ -6,12 +6,11 @@
 
 import json
 import os
-import subprocess
 from pathlib import Path
 from unittest import mock
 
-import other_openssl
 from cbom_reader import Cbom
+from declared_ca import declare_root_ca
 from ordinary_user import drop_unreadable_ssh_findings
 from simulation.hosts import set_algorithm
 from simulation.player import playbooks
@@ -33,27 +32,11 @@ def answer_letters(world):
     run(world, "agents")
 
 
-def create_ca(world):
-    """Provision a CA's key and CSR, sign its root certificate with OpenSSL, and make it the fleet's issuer."""
-    host = world.add_host()
-    key, csr, certificate = (f"{host.keys_dir}/ca.{suffix}" for suffix in ("key", "csr", "pem"))
-    request = {"path": csr, "subject": "CN=CA", "certificate_authority": True}
-    item = {"key": key, "usage": "certificate_signing", "algorithm": "ml-dsa-87", "request": request, "issuer": False}
-    host.declare("ca", item)
-    run(world, "provision")
-
-    command = ["x509", "-req", "-in", csr, "-key", key, "-copy_extensions", "copy", "-out", certificate]
-    validity = ["-not_before", "20200101000000Z", "-not_after", "20990101000000Z"]
-    subprocess.run([other_openssl.find("3.6"), *command, *validity], check=True, capture_output=True)
-    item["certificate"] = certificate
-    world.variables["keyops_issuer"] = {"authority": {"host": host.name, "key": key, "certificate": certificate}}
-
-
 def provision_fleet(world):
     world.variables["keyops_policy"] = "cnsa-2.0"
     for agent in world.office.agents.values():
         agent.files.make_post_quantum_key(algorithm="ml-kem-1024")
-    create_ca(world)
+    declare_root_ca(world)
     for name in ("api", "mail"):
         host = world.add_host(name)
         set_algorithm(host.items[name], is_post_quantum=True, is_strong=True)
