@@ -111,7 +111,8 @@ def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], 
 def list_unchecked(searches: Mapping[str, SearchResult]) -> Iterator[str]:
     """Yield a line for each host with key files that could not be identified, or paths that were not searched."""
     for host, search in searches.items():
-        problems = [f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id]
+        unidentified = [key for key in search.keys if not key.key_id]
+        problems = [key.support_problem or f"{key.path}: encrypted or unreadable" for key in unidentified]
         problems.extend(search.omissions)
         if not problems:
             continue

@@ -111,6 +111,7 @@ def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
 class SearchRow(TypedDict, total=False):
     """The members of a row of private_key_info that are read later. Their values are not validated."""
 
+    algorithm: object
     container: object
     part: object
     embedded: object
@@ -142,12 +143,20 @@ class FoundKey:
         return self.row.get("container") in IN_CONFIGURATION
 
     @property
+    def support_problem(self) -> str | None:
+        """Why the host cannot identify this post-quantum key, such as a missing seed; None for any other key."""
+        error = self.row.get("error")
+        if self.key_id or not self.row.get("algorithm") or not isinstance(error, Mapping):
+            return None
+        return _format_error(self.path, error)
+
+    @property
     def library_problem(self) -> str | None:
         """Why the host's library cannot read this post-quantum key, with the remedy; None for any other key."""
         error = self.row.get("error")
         if not isinstance(error, Mapping) or error.get("class") != AlgorithmUnavailable.__name__:
             return None
-        return escape_controls(f"{self.path}: {_collapse_whitespace(error.get('message'))[:1000]}")
+        return _format_error(self.path, error)
 
     @property
     def evidence(self) -> Mapping[str, object]:
@@ -224,6 +233,12 @@ def _parse_key_row(row: Any) -> FoundKey:
     if key_id:
         key_id = check_digest(key_id)
     return FoundKey(path, key_id, is_declared=not row["found"], row=row)
+
+
+def _format_error(path: str, error: Mapping[str, object]) -> str:
+    """Return a host's error about a key file as one line of limited length."""
+    message = _collapse_whitespace(error.get("message"))
+    return escape_controls(f"{path}: {message[:1000]}")
 
 
 def _collapse_whitespace(message: object) -> str:

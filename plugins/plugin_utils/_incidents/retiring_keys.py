@@ -203,8 +203,12 @@ def require_recoverable(
             refusals.append(NotArchivedRefused(item.key.library_problem))
         elif not item.is_readable:
             move = offer("move the file away, and keep it", "move_file", path=item.key.path)
-            remedy = f"Give its passphrase in keyops_keys; or {move}: it may be the only copy"
-            refusals.append(NotArchivedRefused(f"{escape_controls(item.key.path)}: it cannot be read. {remedy}"))
+            if item.key.support_problem:
+                problem = f"{item.key.support_problem}. To retire the host, {move}"
+            else:
+                path = escape_controls(item.key.path)
+                problem = f"{path}: it cannot be read. Give its passphrase in keyops_keys; or {move}"
+            refusals.append(NotArchivedRefused(f"{problem}: it may be the only copy"))
     for line in unrecoverable:
         refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
 

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Post-quantum keys where they cannot be used: with a library that lacks the algorithms, and on tokens."""
+"""Post-quantum keys where they cannot be used: with a library that lacks them, without a seed, and on tokens."""
 
 import os
 from pathlib import Path
 from unittest import mock
 
 import pytest
+from post_quantum_files import compute_key_id, openssl
 from simulation import hosts
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
@@ -83,6 +84,36 @@ def test_a_compromise_is_unfinished_while_a_host_cannot_identify_the_key(simulat
     for name in ("dsa", "kem-files"):
         assert_asks_for_library(play(simulation, report(name), "host"))
         assert play(simulation, report(name)).succeeded
+
+
+def write_without_seed(source, destination):
+    content = openssl("pkey", "-in", source, "-provparam", "ml-kem.output_formats=priv-only")
+    destination.touch(0o600)
+    destination.write_bytes(content)
+
+
+def test_a_compromise_names_a_copy_without_a_seed(simulation, host, key_ids):
+    copy = host.keys_dir / "copy.key"
+    write_without_seed(host.items["kem-files"]["key"], copy)
+    variables = {"keyops_compromised_keys": [key_ids["kem-files"]], "keyops_reason": "stolen"}
+
+    outcome = play(simulation, Run("compromise", variables))
+
+    assert f"{copy}: this ml-kem-768 key is in the expanded form without a seed" in outcome.screen
+    assert compute_key_id(copy.read_bytes()) == key_ids["kem-files"], "as the manual says to compare it"
+
+
+def test_a_retirement_asks_for_no_passphrase_of_a_key_without_a_seed(simulation, host, key_ids):
+    path = Path(host.items["kem-files"]["key"])
+    write_without_seed(path, path)
+    retirement = Run("retire_host", {"keyops_host": host.name, "keyops_reason": "replaced"})
+
+    message = play(simulation, retirement).message
+    assert "without a seed" in message and "move the file away" in message
+    assert "passphrase" not in message
+
+    path.rename(simulation.world.desk / path.name)
+    assert play(simulation, retirement).succeeded
 
 
 def test_a_retirement_overlooks_no_key(simulation, host, key_ids):
