@@ -170,7 +170,11 @@ def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> I
     for usage in possible_usages:
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
             text = "destroy_unarchived: true would lose a key without its archive"
-            yield replace(violation, text=text, remedy="omit the option, and archive the key first")
+            remedy = (
+                "omit the option, and archive the key first. If it cannot be archived, override that rule with "
+                "archive: allowed in the policy of one run"
+            )
+            yield replace(violation, text=text, remedy=remedy)
 
 
 def _depends_on_host(policy: Policy, item: private_key.KeyItem) -> bool:

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -176,6 +177,19 @@ def test_no_key_is_lost_where_archives_are_required(scene: story.Scene) -> None:
         host.run("private_key", keys=[item], policy=STRICT)
     assert (host.folder / "mail.key").exists()
     assert host.run("private_key", keys=[item], policy={"extends": "nist-sp800-57"})["changed"]
+
+
+def test_the_remedy_removes_a_key_that_cannot_be_archived(scene: story.Scene) -> None:
+    host = scene.machine("mail1")
+    scene.generate(host)
+    item = {"key": str(host.folder / "mail.key"), "state": "absent", "destroy_unarchived": True}
+    with pytest.raises(PolicyRefused, match="override that rule with archive: allowed") as refusal:
+        host.run("private_key", keys=[item], policy="cnsa-2.0")
+
+    named_usages = re.findall(r"rule usages\.(\w+)\.archive", str(refusal.value))
+    policy = {"extends": "cnsa-2.0", "usages": {usage: {"archive": "allowed"} for usage in named_usages}}
+    assert host.run("private_key", keys=[item], policy=policy)["changed"]
+    assert not (host.folder / "mail.key").exists()
 
 
 TOKEN = {
