@@ -19,7 +19,11 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from typing import IO, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    OptionError,
+    PostQuantumLayerRefused,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
@@ -47,7 +51,7 @@ _MAX_NAMED_ROWS = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
 #: The states that fail the task, with their remedies.
 _FAILURES = {
     "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
-    "failed": "file(s) or key(s) could not be imported: correct the list or the files, and run again",
+    "failed": "file(s) or key(s) could not be imported: correct the list, the files or the agents, and run again",
 }
 #: The refusals for which a key is reported as a signing or dual-use key.
 _SIGNING_KEY_REFUSALS = SIGNING_REFUSALS - {"UsageConflictRefused", "FrozenRefused"}
@@ -241,6 +245,8 @@ def _add_derived_columns(row: ReportRow) -> _Cells:
         state = "alarm"
     elif problem["class"] in _SIGNING_KEY_REFUSALS:
         state = "dual-use" if row["may_decrypt"] else "signing"
+    elif problem["class"] == PostQuantumLayerRefused.__name__:
+        state = "failed"  # the key is eligible; once the agents are ready, another run archives it
     else:
         state = "refused"
     return {**row, "state": state, "error_class": error_class, "reason": reason}

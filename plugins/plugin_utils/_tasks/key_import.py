@@ -6,7 +6,7 @@
 
 1. The host divides the listed files into groups that need no evidence from each other.
 2. For one batch of groups at a time, the host reports the keys with their owners, and key_archive.py archives them.
-3. The report is written. The task fails if a file or key could not be read, or an alarm was raised.
+3. The report is written. The task fails if a file or key has the state ``failed`` or ``alarm``.
 
 A killed run can simply be repeated: the keys that it has archived have receipts, and are not sealed again.
 """

@@ -54,6 +54,21 @@ def test_only_the_decryption_key_waits_for_the_agents(simulation, items):
     assert isinstance(read_certified_key(items["www"]), mldsa.MLDSA65PublicKey)
 
 
+def test_a_stolen_key_is_replaced_by_an_ml_kem_key_only_with_the_layer(simulation, items):
+    key_id = simulation.state.find_key(items["mail"]["key"]).key_id
+    compromise = Run("compromise", {"keyops_compromised_keys": [key_id], "keyops_reason": "stolen"})
+
+    outcome = simulation.run(compromise)
+    assert not outcome.succeeded
+    assert "need the post-quantum layer" in outcome.screen
+    assert simulation.state.find_key(items["mail"]["key"]).key_id == key_id
+
+    simulation.world.office.add_post_quantum_keys()
+    outcome = simulation.run(compromise)
+    assert outcome.succeeded, outcome.message
+    assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
+
+
 def test_an_audit_before_the_rotation_raises_no_alarm(simulation, items):
     simulation.world.office.add_post_quantum_keys()
 

@@ -176,6 +176,27 @@ def test_files_from_openssl_are_imported(
     assert openssl("x509", "-in", combined) == keys[0].certificate.read_bytes()
 
 
+def test_an_import_needs_the_layer(scene: story.Scene, host: story.Machine, mail: CertifiedKey) -> None:
+    archive = old_archive.Archive(host.folder / "old")
+    archive.directory.mkdir()
+    mail.write_pkcs12(archive.directory / "mail.p12", PASSWORD)
+    archive.rows.append(["mail.p12", "anna", PASSWORD])
+    report = host.folder / "report.csv"
+    options = {"path": str(archive.directory), "list": str(archive.write_list()), "report": str(report)}
+    unlayered = scene.groups()
+    for agent in unlayered[0]["agents"]:
+        del agent["post_quantum_certificate"]
+
+    result = host.run("key_import", recovery_groups=unlayered, **options)
+    (row,) = old_archive.read_report(report)
+    assert result["error_class"] == "ImportIncomplete"
+    assert (row["state"], row["error_class"]) == ("failed", "PostQuantumLayerRefused")
+
+    host.run("key_import", recovery_groups=scene.groups(), **options)
+    (row,) = old_archive.read_report(report)
+    assert (row["state"], row["key_id"]) == ("archived", mail.key_id)
+
+
 def test_a_key_without_its_seed_is_named(mail: CertifiedKey, tmp_path: Path) -> None:
     mail.write_pkcs12(tmp_path / "a.p12", PASSWORD, "-provparam", "ml-kem.output_formats=priv-only")
     with pytest.raises(KeyUnreadable, match="without a seed"):
