@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     OptionError,
@@ -65,6 +66,8 @@ def _offer_certification(text: str, key: PlannedKey) -> str:
     if not files["request"]:
         # Not offered to programs: only a person can choose the subject.
         return "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
+    if _algorithms.cannot_sign(key.inspected.item["algorithm"] or key.row["algorithm"] or ""):
+        text += ". This key cannot sign its CSR, which most CAs refuse; the issuer authority certifies such keys"
     return offer(text, "certify", request=files["request"], certificate=files["certificate"])
 
 

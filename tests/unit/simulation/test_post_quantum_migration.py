@@ -108,3 +108,13 @@ def test_a_successor_without_a_csr_asks_for_the_option_request(simulation, items
     items["mail"]["request"] = request
     run(simulation, "rotate")
     assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
+
+
+def test_a_successor_that_cannot_sign_its_csr_names_the_issuer_that_certifies_it(simulation, items):
+    simulation.world.office.add_post_quantum_keys()
+    items["mail"]["issuer"] = False
+    assert "cannot sign its CSR" in simulation.run(Run("rotate")).screen
+
+    del items["mail"]["issuer"]
+    run(simulation, "rotate")
+    assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
