@@ -357,6 +357,8 @@ releases:
       - keyops_keys - an item can have its own ``key_owner``. A warning reports an
         option on the wrong side of ``request``, such as ``request.passphrase``, which
         does not encrypt the key.
+      - policy - the refusal of ``destroy_unarchived`` says how to remove a key that
+        cannot be archived.
       - policy - values are read as in other options, such as ``RSA-3072`` and ``2
         years``. A policy is limited to 10,000 values, 1,000,000 characters and 20
         levels.
