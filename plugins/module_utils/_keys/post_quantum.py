@@ -105,7 +105,7 @@ def _split(algorithm: Algorithm, private_key: bytes) -> tuple[bytes, bytes | Non
         raise KeyUnreadable(
             f"this {algorithm.name} key is in the expanded form without a seed (OpenSSL's priv-only), which is not "
             "supported. The seed cannot be computed from it: use a copy that has the seed, or keep this file and "
-            "generate a new key at another path",
+            "generate a new key at another path. If nothing needs the key, delete the file by hand",
             algorithm.name,
         )
     parts = element.expect(der.SEQUENCE).children()

@@ -83,8 +83,9 @@ _UNREADABLE = {
     TSS2: "If the program that uses it still works, accept this finding.",
 }
 _UNSUPPORTED = (
-    "Follow the advice in the details. Until then, the key cannot be archived or matched with its certificates: keep "
-    "the file, and accept this finding."
+    "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
+    "keys. Check that it is not a copy of a managed or stolen key: 'openssl pkey -in FILE -pubout -outform DER | "
+    "sha256sum' prints its key ID. If it is not, keep the file, and accept this finding."
 )
 _AWAIT_RETENTION = (
     "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "

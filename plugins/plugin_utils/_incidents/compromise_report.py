@@ -22,6 +22,9 @@ _MAX_PROBLEMS_PER_HOST = 3
 _REPORT_PREFIX = b"Reason:\n"
 _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
+_COMPARE_BY_HAND = (
+    "Check that it is not a stolen key: 'openssl pkey -in FILE -pubout -outform DER | sha256sum' prints its key ID."
+)
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
     "with -e keyops_request_key_ids={}"
@@ -109,10 +112,17 @@ def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], 
 
 
 def list_unchecked(searches: Mapping[str, SearchResult]) -> Iterator[str]:
-    """Yield a line for each host with key files that could not be identified, or paths that were not searched."""
+    """Yield a line for each host with key files that could not be identified, or paths that were not searched.
+
+    Each unsupported post-quantum key has a line of its own, because it may be a usable copy of a stolen key.
+    """
     for host, search in searches.items():
-        unidentified = [key for key in search.keys if not key.key_id]
-        problems = [key.support_problem or f"{key.path}: encrypted or unreadable" for key in unidentified]
+        problems = []
+        for key in search.keys:
+            if key.support_problem:
+                yield f"{host}:{key.support_problem}. {_COMPARE_BY_HAND}"
+            elif not key.key_id:
+                problems.append(f"{key.path}: encrypted or unreadable")
         problems.extend(search.omissions)
         if not problems:
             continue

@@ -100,7 +100,8 @@ def test_a_compromise_names_a_copy_without_a_seed(simulation, host, key_ids):
     outcome = play(simulation, Run("compromise", variables))
 
     assert f"{copy}: this ml-kem-768 key is in the expanded form without a seed" in outcome.screen
-    assert compute_key_id(copy.read_bytes()) == key_ids["kem-files"], "as the manual says to compare it"
+    assert "openssl pkey -in FILE -pubout -outform DER | sha256sum" in outcome.screen
+    assert compute_key_id(copy.read_bytes()) == key_ids["kem-files"]
 
 
 def test_a_retirement_asks_for_no_passphrase_of_a_key_without_a_seed(simulation, host, key_ids):
