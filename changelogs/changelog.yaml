@@ -283,6 +283,8 @@ releases:
         and a new certificate in a combined file no longer resets its age. A successor
         that is itself due does not count as a renewal. A recovered certificate is
         replaced when the issuer changes.
+      - rotate - after a switch on SoftHSM was killed, the next run leaves no copy of
+        the new key under the successor's label.
       - rotate - archives a replaced key with its own usage if its successor has another.
       - rotate - keeps a TLS key's traditional format, DH parameters, symbolic links
         to certificates and CSRs, the permissions of a token key's certificate, and

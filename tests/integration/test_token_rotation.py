@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import itertools
 import json
 import random
 import sys
@@ -23,6 +22,7 @@ from token_host import TokenHost
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
+_AT_RANDOM = ""
 _DIE_AFTER_REMOVAL = """
 import itertools, os
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
@@ -31,6 +31,19 @@ def destroy(item, real=key_pairs.destroy_object, counter=itertools.count(1)):
     if next(counter) == {}:
         os._exit(9)
 key_pairs.destroy_object = destroy
+"""
+# What SoftHSM leaves if it is killed in C_CopyObject: it stores the copy first, and then applies the new label.
+_DIE_IN_COPY = """
+import os
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import renaming
+def copy(key_objects, label):
+    for item in key_objects:
+        if item.kind == {!r}:
+            item.handle.copy({{renaming.Attribute.TOKEN: True}})
+            os._exit(9)
+        real([item], label)
+real = renaming._copy_with_label
+renaming._copy_with_label = copy
 """
 
 
@@ -46,15 +59,17 @@ def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     groups = {"key_owner": "mail1", "recovery_groups": scene.groups()}
     host.machine.run("private_key", keys=key_options(keys, "private_key"))
     rotated = key_options(keys, "key_rotation")
-    # A switch removes four pairs: die between the halves of each, then at random moments.
-    for removal in itertools.chain((1, 3, 5, 7), [0] * soak.times(3)):
+    deaths = [_DIE_AFTER_REMOVAL.format(count) for count in (1, 3, 5, 7)]  # within each of the four removed pairs
+    deaths += [_DIE_IN_COPY.format(kind) for kind in ("public_key", "private_key")]
+    deaths += [_AT_RANDOM] * soak.times(3)
+    for death in deaths:
         key_ids = [row["key_id"] for row in host.machine.run("key_rotation_info", keys=rotated)["results"]]
         rows = host.machine.run("key_rotation_info", keys=rotated, key_ids=key_ids)["results"]
         coming = successor_keys(keys, rows, rotated)
         made = host.machine.run("private_key", keys=key_options(coming, "private_key"))["results"]
         archived = host.machine.run("key_archive", keys=key_options(coming, "key_archive"), **groups)["results"]
         assert archived[0]["key_id"] == made[0]["key_id"]
-        _kill_a_switch(host, rotated, removal)
+        _kill_a_switch(host, rotated, death)
         done = host.machine.run("key_rotation", keys=rotated)
         assert done["changed"], done
         host.machine.run("key_rotation", keys=rotated, state="announced")
@@ -68,18 +83,18 @@ class Killed(Exception):
     """The host's process is gone."""
 
 
-def _kill_a_switch(host: token_scene.Host, rotated: list[dict], removal: int) -> None:
-    """End the host's process after that many removed objects; for 0, at a random moment after it has begun."""
+def _kill_a_switch(host: token_scene.Host, rotated: list[dict], death: str) -> None:
+    """Run a switch in a process that the code in ``death`` ends, or that is killed at a random time after its start."""
     begun = host.machine.folder / "state" / "rotations"
 
     def step(flow: str, task: list) -> dict:
         if task[2] != "switch":
             return whole(flow, task)
-        with host.store.process([sys.executable, "-c", _DIE_AFTER_REMOVAL.format(removal) + tokens._STEP]) as process:
+        with host.store.process([sys.executable, "-c", death + tokens._STEP]) as process:
             assert process.stdin is not None
             process.stdin.write(json.dumps({"flow": flow, "task": task}))
             process.stdin.close()
-            assert not removal or process.wait(120) == 9
+            assert death == _AT_RANDOM or process.wait(120) == 9
             while process.poll() is None and not (begun.exists() and list(begun.iterdir())):
                 time.sleep(0.005)
             time.sleep(random.uniform(0, 0.3))

@@ -417,17 +417,28 @@ def _relabel_key(
 ) -> None:
     """Change the label of a key pair on a token during a rotation, unless that is done already.
 
-    Duplicates and lone public keys that an interrupted run has left under either label are removed. A signing key that
-    cannot be relabelled is destroyed instead.
+    Duplicates and lone public keys that an interrupted run has left under either label are removed. SoftHSM stores a
+    copy before it changes the copy's label, so the old label can have several private or public keys with this ID.
+    """
+    _remove_orphaned_public_key(token, key_id, new_label)
+    copy_count = sum(private.key_id == key_id for private in token.list_private_keys(old_label))
+    for _copy in range(copy_count):
+        _move_pair(key, token, key_id, old_label, new_label, state_dir)
+    _remove_orphaned_public_key(token, key_id, old_label)
+
+
+def _move_pair(
+    key: _ObservedKey, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str
+) -> None:
+    """Relabel one copy of a key pair, or destroy it if another copy has the new label.
+
+    A signing key that cannot be relabelled is destroyed too.
     """
     pair = _find_pair(token, key_id, old_label)
-    relabelled_pair = _find_pair(token, key_id, new_label)
-    _remove_orphaned_public_key(token, key_id, old_label)
-    _remove_orphaned_public_key(token, key_id, new_label)
     if pair is None:
         return
 
-    if relabelled_pair is not None:
+    if _find_pair(token, key_id, new_label) is not None:
         key_pairs.destroy(pair)  # the same key stays under its new label
     elif renaming.find_obstacle(pair.private, token.can_copy_objects) is None:
         facts = token_facts.read_facts(pair.private)
