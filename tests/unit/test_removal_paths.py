@@ -140,7 +140,7 @@ SAFE = {
         "_swap_files": "the new key has its second name before the old key takes the first",
     },
     "module_utils/_rotation/rotation_on_tokens.py": {
-        "_relabel_key": "the same key exists under its new label",
+        "_move_pair": "the same key exists under its new label",
         "_remove_orphaned_public_key": FRAGMENT,
         "_exclude_partial_keys": FRAGMENT,
     },
