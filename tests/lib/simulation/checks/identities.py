@@ -18,8 +18,6 @@ def check_recipients_are_archived(step: Transition) -> Iterator[str]:
         return
     for recipient in age_format.list_recipients(step.outcome.output):
         key = step.ledger.keys[pki.compute_key_id(recipient)]
-        if step.run.playbook == "compromise" and key.key_id in step.after.vault.records:
-            continue  # senders must stop using a stolen one, even if the agents have since destroyed its archive
         require(step.after.vault.is_archived(key.key_id), "1: recipient first", f"{key.name} is not archived")
         yield "1: an identity is archived before its recipient is shown"
 
