@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 #: A heading and its lines.
 Section = tuple[str, Sequence[str]]
 _MAX_PROBLEMS_PER_HOST = 3
+_RECIPIENT_PREFIX_LENGTH = 24
 _REPORT_PREFIX = b"Reason:\n"
 _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
@@ -84,15 +85,27 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
 
 
 def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str]:
-    """Return what the operator must do for each stolen age identity, since no revocation reaches its senders."""
+    """Return what the operator must do for each stolen age identity, since no revocation reaches its senders.
+
+    If an identity cannot be recovered, only the start of its recipient is shown. That is enough to search for it, but
+    not to encrypt to it.
+    """
     steps = []
     for key_id in sorted(survey.keys.keys() & key_ids):
-        recipient = age_identities.find_recipient(survey.keys[key_id].key.revisions)
-        if recipient:
-            steps.append(
-                f"Wherever data is encrypted to {recipient}, use the recipient that provision shows instead. For sops "
-                "files, recover the old identity, run sops updatekeys and sops rotate, and change the secrets in them."
-            )
+        assessed = survey.keys[key_id]
+        recipient = age_identities.find_recipient(assessed.key.revisions)
+        if not recipient:
+            continue
+        if assessed.is_recoverable:
+            name = recipient
+            way_to_decrypt = "recover the old identity"
+        else:
+            name = f"the recipient that begins with {recipient[:_RECIPIENT_PREFIX_LENGTH]}"
+            way_to_decrypt = "use another of their identities or a remaining copy of this one"
+        steps.append(
+            f"Wherever data is encrypted to {name}, use the recipient that provision shows instead. For sops "
+            f"files, {way_to_decrypt}, run sops updatekeys and sops rotate, and change the secrets in them."
+        )
     return steps
 
 

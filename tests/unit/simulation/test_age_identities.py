@@ -271,6 +271,30 @@ def test_a_stolen_identity_is_removed(fleet, index):
     assert not fleet.run("provision").changed
 
 
+def test_a_stolen_identity_that_cannot_be_recovered_is_named_by_the_start_of_its_recipient(fleet):
+    fleet.adopt(1)
+    [recipient] = fleet.recipients
+    key_ids = fleet.key_ids
+    settings = {"keyops_compromised_keys": key_ids, "keyops_reason": "stolen"}
+    fleet.run("compromise", **settings)
+    fleet.run(
+        "decide",
+        keyops_purpose="destroy",
+        keyops_decision_keys=key_ids,
+        keyops_reason="stolen",
+        keyops_decision_key=str(fleet.world.officer_key),
+        keyops_decision_certificate=str(fleet.world.officer_certificate),
+    )
+    decision_id = fleet.simulation.read_last_id("decision_id")
+    agents.exchange_letters(fleet.simulation, rounds=1)
+    fleet.run("decide", keyops_purpose="destroy", keyops_decision_id=decision_id)
+
+    report = fleet.run("compromise", **settings).screen
+    assert f"begins with {recipient[:24]}," in report
+    assert recipient not in report
+    assert "recover the old identity" not in report
+
+
 def test_a_host_is_retired_once_every_identity_is_archived(fleet):
     fleet.adopt(1)
     fleet.write(fleet.path.read_bytes() + tool("age-keygen") + PLUGIN)
