@@ -38,6 +38,13 @@ DSA = "1.2.840.10040.4.1"
 ML_KEM_512 = "2.16.840.1.101.3.4.4.1"
 _ED25519 = "1.3.101.112"
 
+#: How an operator gets the ID of a post-quantum key that the collection cannot read. If openssl fails, sha256sum still
+#: prints a digest, which could be mistaken for the ID of another key.
+KEY_ID_BY_HAND = (
+    "with OpenSSL 3.5 or later, 'openssl pkey -in FILE -pubout -outform DER | sha256sum' prints its key ID "
+    "(e3b0c442... means that openssl could not read the file)"
+)
+
 
 def key_id(public_key: bytes) -> str:
     """Return the key ID of a DER SubjectPublicKeyInfo: the SHA-256 of its canonical form, in hex."""

@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
     AGE,
     AGE_EMBEDDED,
@@ -84,8 +85,8 @@ _UNREADABLE = {
 }
 _UNSUPPORTED = (
     "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
-    "keys. Check that it is not a copy of a managed or stolen key: 'openssl pkey -in FILE -pubout -outform DER | "
-    "sha256sum' prints its key ID. If it is not, keep the file, and accept this finding."
+    f"keys. Check that it is not a copy of a managed or stolen key: {KEY_ID_BY_HAND}. If it is no such copy, keep the "
+    "file, and accept this finding."
 )
 _AWAIT_RETENTION = (
     "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "

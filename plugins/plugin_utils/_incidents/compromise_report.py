@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
@@ -23,9 +24,7 @@ _RECIPIENT_PREFIX_LENGTH = 24
 _REPORT_PREFIX = b"Reason:\n"
 _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
-_COMPARE_BY_HAND = (
-    "Check that it is not a stolen key: 'openssl pkey -in FILE -pubout -outform DER | sha256sum' prints its key ID."
-)
+_COMPARE_BY_HAND = f"First check that it is not a stolen key: {KEY_ID_BY_HAND}."
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
     "with -e keyops_request_key_ids={}"
