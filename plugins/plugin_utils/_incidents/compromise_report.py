@@ -97,13 +97,13 @@ def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str
             continue
         if assessed.is_recoverable:
             name = recipient
-            way_to_decrypt = "recover the old identity"
+            update_step = "recover the old identity and run sops updatekeys with it"
         else:
             name = f"the recipient that begins with {recipient[:_RECIPIENT_PREFIX_LENGTH]}"
-            way_to_decrypt = "use another of their identities or a remaining copy of this one"
+            update_step = "run sops updatekeys with another identity that opens them, or a copy of the old one"
         steps.append(
             f"Wherever data is encrypted to {name}, use the recipient that provision shows instead. For sops "
-            f"files, {way_to_decrypt}, run sops updatekeys and sops rotate, and change the secrets in them."
+            f"files, {update_step}. Then run sops rotate with the new identity, and change the secrets in them."
         )
     return steps
 
