@@ -19,6 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 
 #: A heading and its lines.
 Section = tuple[str, Sequence[str]]
+#: The last step of a compromise whose search could not identify or read everything.
+CHECK_BY_HAND = (
+    "Look at what was not checked. If a file there holds a stolen key, find out what uses it, then replace or "
+    "delete it."
+)
 _MAX_PROBLEMS_PER_HOST = 3
 _RECIPIENT_PREFIX_LENGTH = 24
 _REPORT_PREFIX = b"Reason:\n"

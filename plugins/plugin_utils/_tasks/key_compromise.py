@@ -470,6 +470,7 @@ def _write_report(
     undecided = _list_undecided_keys(task, key_ids)
     failures = [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]
     unreached = [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]
+    unchecked = list(compromise_report.list_unchecked(searches))
 
     sections: list[compromise_report.Section] = [
         ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
@@ -487,12 +488,14 @@ def _write_report(
         ("Other copies", compromise_report.list_copies(searches, key_ids, is_declared=False)),
         *revoked.list_sections(check_mode),
         ("Hosts not reached", unreached),
-        ("Not checked", list(compromise_report.list_unchecked(searches))),
+        ("Not checked", unchecked),
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
     # No run can verify these steps, so they do not fail it.
-    steps_for_senders = compromise_report.list_steps_for_senders(survey, key_ids)
-    return _finish_report(task, sections, remaining_steps + steps_for_senders)
+    manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
+    if unchecked and not remaining_steps:
+        manual_steps.append(compromise_report.CHECK_BY_HAND)
+    return _finish_report(task, sections, remaining_steps + manual_steps)
 
 
 def _finish_report(

@@ -102,6 +102,11 @@ def test_a_compromise_names_a_copy_without_a_seed(simulation, host, key_ids):
     assert f"{copy}: this ml-kem-768 key is in the expanded form without a seed" in outcome.screen
     assert "with OpenSSL 3.5 or later, 'openssl pkey -in FILE -pubout -outform DER | sha256sum" in outcome.screen
     assert compute_key_id(copy.read_bytes()) == key_ids["kem-files"]
+    assert "Look at what was not checked" in outcome.screen and "Nothing." not in outcome.screen
+
+    copy.unlink()
+    screen = play(simulation, Run("compromise", variables)).screen
+    assert "Nothing." in screen and "Look at what was not checked" not in screen
 
 
 def test_a_retirement_asks_for_no_passphrase_of_a_key_without_a_seed(simulation, host, key_ids):
