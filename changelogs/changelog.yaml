@@ -400,7 +400,8 @@ releases:
       security_fixes:
       - compromise - no longer succeeds while a service still presents the stolen
         key, or without a ban if a host's second compromise is first reported with
-        ``keyops_rebuilt``. A successor from before the ban is not used.
+        ``keyops_rebuilt``. A successor from before the ban is not used. Its report
+        names every key that it could not check, and the steps for a CA's stolen key.
       - key_archive, key_import - refuse an X25519 key that was converted from a known
         Ed25519 key, because it contains the signing secret. The audit finds those
         that are already archived (upgrade step 6).

@@ -23,8 +23,13 @@ def declare_root_ca(world, *openssl_options):
         outcome = playbooks.play(world.build_site(), Run("provision"))
     assert outcome.succeeded, outcome.message
 
-    command = ["x509", "-req", "-in", csr, "-key", key, "-copy_extensions", "copy", "-out", certificate]
-    validity = ["-not_before", "20200101000000Z", "-not_after", "20990101000000Z"]
-    openssl(*command, *validity, *openssl_options)
+    sign_root_certificate(item, certificate, *openssl_options)
     item["certificate"] = certificate
     world.variables["keyops_issuer"] = {"authority": {"host": host.name, "key": key, "certificate": certificate}}
+
+
+def sign_root_certificate(item, certificate, *openssl_options):
+    """Write the self-signed certificate for the CSR of an item."""
+    command = ["x509", "-req", "-in", item["request"]["path"], "-key", item["key"], "-copy_extensions", "copy"]
+    validity = ["-not_before", "20200101000000Z", "-not_after", "20990101000000Z"]
+    openssl(*command, "-out", certificate, *validity, *openssl_options)

@@ -42,7 +42,8 @@ _ED25519 = "1.3.101.112"
 #: prints a digest, which could be mistaken for the ID of another key.
 KEY_ID_BY_HAND = (
     "with OpenSSL 3.5 or later, 'openssl pkey -in FILE -pubout -outform DER | sha256sum' prints its key ID "
-    "(e3b0c442... means that openssl could not read the file)"
+    "(e3b0c442... means that openssl could not read the file; of several keys it reads only the first, so give it "
+    "each PEM block alone)"
 )
 
 

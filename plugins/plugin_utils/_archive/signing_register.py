@@ -168,6 +168,12 @@ def read_claimed_algorithms(vault: Vault, key_ids: Iterable[str]) -> set[str]:
     return {_read_claim(content, "algorithm") for content in _read_entries(vault, key_ids).values()}
 
 
+def find_claimed_ca_keys(vault: Vault, key_ids: Iterable[str]) -> set[str]:
+    """Return those of the key IDs whose entries name the usage certificate_signing, without verifying them."""
+    entries = _read_entries(vault, key_ids)
+    return {key_id for key_id, content in entries.items() if _read_claim(content, "usage") == "certificate_signing"}
+
+
 def _read_claim(content: bytes, member: str) -> str:
     """Return a member of an unverified entry, or "" if the entry is malformed."""
     try:

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: A heading and its lines.
@@ -24,12 +25,10 @@ CHECK_BY_HAND = (
     "Look at what was not checked. If a file there holds a stolen key, find out what uses it, then replace or "
     "delete it."
 )
-_MAX_PROBLEMS_PER_HOST = 3
 _RECIPIENT_PREFIX_LENGTH = 24
 _REPORT_PREFIX = b"Reason:\n"
 _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
-_COMPARE_BY_HAND = f"First check that it is not a stolen key: {KEY_ID_BY_HAND}."
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
     "with -e keyops_request_key_ids={}"
@@ -113,6 +112,24 @@ def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str
     return steps
 
 
+def list_steps_for_trust(status: RevocationStatus, registered_ca_keys: set[str]) -> list[str]:
+    """Return what the operator must do about the stolen keys of CAs, and about self-signed certificates.
+
+    ``registered_ca_keys`` has the IDs of the stolen keys that the signing register lists as CA keys. A root's
+    certificate may be unknown, because the search of a host leaves out root certificates.
+    """
+    steps = []
+    for key_id in sorted(status.ca_key_ids | registered_ca_keys):
+        steps.append(
+            f"The thief can issue certificates with key {key_id[:16]}. If it is a root's key, remove that root "
+            "wherever it is trusted. If its CA is in use, give it a certificate for a new key, then run the playbook "
+            "rotate with the keys that it had certified in keyops_rotate_key_ids."
+        )
+    if status.self_signed:
+        steps.append("Remove each self-signed certificate above wherever it is trusted.")
+    return steps
+
+
 def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], is_declared: bool) -> list[str]:
     """Return the host and path of each copy of these keys that the searches of the hosts' files found.
 
@@ -129,22 +146,18 @@ def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], 
 
 
 def list_unchecked(searches: Mapping[str, SearchResult]) -> Iterator[str]:
-    """Yield a line for each host with key files that could not be identified, or paths that were not searched.
+    """Yield a line for each key that could not be identified, and for each path that was not searched.
 
-    Each unsupported post-quantum key has a line of its own, because it may be a usable copy of a stolen key.
+    None is left out, because each may be a usable copy of a stolen key.
     """
     for host, search in searches.items():
-        problems = []
         for key in search.keys:
+            part = key.row.get("part")
+            location = f"{key.path} (key {part})" if isinstance(part, int) else key.path
             if key.support_problem:
-                yield f"{host}:{key.support_problem}. {_COMPARE_BY_HAND}"
+                advice = f"First check that it is not a stolen key: {KEY_ID_BY_HAND}"
+                yield f"{host}:{location}: {advice}. The host reports: {key.support_problem}"
             elif not key.key_id:
-                problems.append(f"{key.path}: encrypted or unreadable")
-        problems.extend(search.omissions)
-        if not problems:
-            continue
-
-        line = f"{host}: {'; '.join(problems[:_MAX_PROBLEMS_PER_HOST])}"
-        if len(problems) > _MAX_PROBLEMS_PER_HOST:
-            line += f"; and {len(problems) - _MAX_PROBLEMS_PER_HOST} more"
-        yield line
+                yield f"{host}:{location}: encrypted or unreadable"
+        for omission in search.omissions:
+            yield f"{host}: {omission}"

@@ -54,6 +54,7 @@ class RevocationStatus:
         unpublished: A line for each certificate whose revocation a CA has recorded, while it withholds its CRL.
         waiting: A line for each certificate that is not revoked until its key is replaced.
         self_signed: A line for each certificate that no CA can revoke.
+        ca_key_ids: The IDs of the keys that have a CA certificate, whatever its status.
     """
 
     newly_revoked: dict[str, str] = field(default_factory=dict)
@@ -64,6 +65,7 @@ class RevocationStatus:
     unpublished: list[str] = field(default_factory=list)
     waiting: list[str] = field(default_factory=list)
     self_signed: list[str] = field(default_factory=list)
+    ca_key_ids: set[str] = field(default_factory=set)
 
     def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
         """Return the report's sections about revocations, each as a heading and its lines."""
@@ -151,6 +153,9 @@ def group_by_status(
     recorded = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
     result = RevocationStatus()
     for certificate in certificates:
+        if certificate.description["ca"]:
+            result.ca_key_ids.add(certificate.key_id)
+
         outcome = outcomes_by_digest.get(certificate.digest, {})
         is_noted = certificate.digest in recorded
         is_revoked_by_issuer = outcome.get("state") == "revoked"

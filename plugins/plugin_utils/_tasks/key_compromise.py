@@ -493,6 +493,8 @@ def _write_report(
     ]
     # No run can verify these steps, so they do not fail it.
     manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
+    registered_ca_keys = signing_register.find_claimed_ca_keys(task.vault, key_ids)
+    manual_steps += compromise_report.list_steps_for_trust(revoked, registered_ca_keys)
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)

@@ -86,6 +86,12 @@ def test_a_compromise_is_unfinished_while_a_host_cannot_identify_the_key(simulat
         assert play(simulation, report(name)).succeeded
 
 
+def test_an_old_controller_reports_a_stolen_signing_key(simulation, key_ids):
+    run = Run("compromise", {"keyops_compromised_keys": [key_ids["dsa"]], "keyops_reason": "stolen"})
+
+    assert "Left to do:" in play(simulation, run, "controller").screen
+
+
 def write_without_seed(source, destination):
     content = openssl("pkey", "-in", source, "-provparam", "ml-kem.output_formats=priv-only")
     destination.touch(0o600)
@@ -107,6 +113,24 @@ def test_a_compromise_names_a_copy_without_a_seed(simulation, host, key_ids):
     copy.unlink()
     screen = play(simulation, Run("compromise", variables)).screen
     assert "Nothing." in screen and "Look at what was not checked" not in screen
+
+
+def test_a_compromise_names_every_key_that_it_cannot_compare(simulation, host, key_ids):
+    source = host.items["kem-files"]["key"]
+    bundle = host.keys_dir / "bundle.pem"
+    write_without_seed(source, bundle)
+    bundle.write_bytes(Path(host.items["classical"]["key"]).read_bytes() + bundle.read_bytes())
+    copies = [host.keys_dir / f"copy{number}.key" for number in range(5)]
+    for copy in copies:
+        openssl("pkey", "-in", source, "-aes256", "-passout", "pass:unknown to the host", "-out", copy)
+    variables = {"keyops_compromised_keys": [key_ids["kem-files"]], "keyops_reason": "stolen"}
+
+    screen = play(simulation, Run("compromise", variables)).screen
+
+    assert f"{bundle} (key 2): First check that it is not a stolen key" in screen
+    assert "give it each PEM block alone" in screen
+    for copy in copies:
+        assert f"{copy}: encrypted or unreadable" in screen
 
 
 def test_a_retirement_asks_for_no_passphrase_of_a_key_without_a_seed(simulation, host, key_ids):
