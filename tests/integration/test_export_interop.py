@@ -58,7 +58,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Host:
         item = made.item("new", "old", dest=f"{profile}-{mac}.p12", profile=profile, mac=mac)
         item["keys"][0]["chain"] = [str(made.folder / "ca.pem")]
         items.append(item)
-        if (profile, mac) in KINDS:
+        if profile != "legacy":
             items.append(made.item("new", dest=f"{profile}-{mac}-one.p12", profile=profile, mac=mac))
     items.append(made.item("curve", dest="curve.p12"))
     items[-1]["keys"][0]["usage"] = "key_agreement"
@@ -136,6 +136,23 @@ def gpgsm(home: Path, *words: object) -> subprocess.CompletedProcess[str]:
     return run(*base, *words)
 
 
+def import_into_gpgsm(home: Path, write_file: Callable[[int], Path]) -> None:
+    """Import a key from the legacy PKCS#12 file that ``write_file`` writes for each attempt, with a new salt.
+
+    gpgsm 2.2 derives a wrong 3DES key from one salt in 128, whichever program wrote the file: its key derivation
+    drops the leading zero byte of a sum. Only a file that openssl opens and gpgsm cannot decrypt is written again.
+    """
+    for attempt in range(4):
+        path = write_file(attempt)
+        report = gpgsm(home, "--import", path).stderr
+        if "secret keys imported: 1" in report:
+            return
+        assert "error parsing or decrypting the PKCS#12 file" in report
+        key_ids, _certificates = read_pkcs12(path, PASSWORD, "-legacy")
+        assert len(key_ids) == 1
+    pytest.fail(f"gpgsm imported none of four files: {report}")
+
+
 READERS: dict[str, Callable[[Host, Path], set[str]]] = {
     "openssl": by_openssl,
     "cryptography": by_cryptography,
@@ -161,29 +178,30 @@ def test_every_profile_opens(host: Host, reader: str, profile: str, mac: str) ->
         assert READERS[reader](host, path) == wanted
 
 
-@pytest.mark.parametrize(("profile", "mac"), KINDS, ids=str)
-def test_gpgsm_opens_legacy_and_nothing_else(host: Host, gpg: Path, profile: str, mac: str) -> None:
-    path = host.out / f"{profile}-{mac}-one.p12"
-    imported = gpgsm(gpg, "--import", path)
-    for number in range(3):  # gpgsm 2.2 cannot decrypt one of a hundred files, which depends on the salt
-        if profile == "legacy" and "secret keys imported: 1" not in imported.stderr:
-            assert read_pkcs12(path, PASSWORD, "-legacy")[0] == {host.key_id("new")}
-            path = host.out / f"another-{number}.p12"
-            host.run(host.item("new", dest=path.name, profile=profile, mac=mac))
-            imported = gpgsm(gpg, "--import", path)
-    assert ("secret keys imported: 1" in imported.stderr) == (profile == "legacy"), imported.stderr
-    if profile == "legacy":
-        ident = re.search(r"ID: 0x([0-9A-F]+)", gpgsm(gpg, "--list-secret-keys").stdout)
-        assert ident
-        again = gpg / "again.p12"
-        for _attempt in range(4):  # now and then it writes a file that openssl cannot decrypt
-            again.unlink(missing_ok=True)
-            exported = gpgsm(gpg, "--output", again, "--export-secret-key-p12", f"0x{ident.group(1)}")
-            assert exported.returncode == 0, exported.stderr
-            judge = ["openssl", "pkcs12", "-legacy", "-in", again, "-passin", f"pass:{PASSWORD}", "-noout"]
-            if subprocess.run(judge, capture_output=True, check=False).returncode == 0:
-                break
-        assert read_back(again) == {host.key_id("new")}
+@pytest.mark.parametrize(("profile", "mac"), [kind for kind in KINDS if kind[0] != "legacy"], ids=str)
+def test_gpgsm_opens_nothing_but_legacy(host: Host, gpg: Path, profile: str, mac: str) -> None:
+    imported = gpgsm(gpg, "--import", host.out / f"{profile}-{mac}-one.p12")
+    assert "secret keys imported: 1" not in imported.stderr
+
+
+def test_gpgsm_opens_legacy(host: Host, gpg: Path) -> None:
+    def export(attempt: int) -> Path:
+        path = host.out / f"gpgsm-{attempt}.p12"
+        host.run(host.item("new", dest=path.name, profile="legacy"))
+        return path
+
+    import_into_gpgsm(gpg, export)
+    ident = re.search(r"ID: 0x([0-9A-F]+)", gpgsm(gpg, "--list-secret-keys").stdout)
+    assert ident
+    again = gpg / "again.p12"
+    for _attempt in range(4):  # With the same fault, it sometimes writes a file that openssl cannot decrypt.
+        again.unlink(missing_ok=True)
+        exported = gpgsm(gpg, "--output", again, "--export-secret-key-p12", f"0x{ident.group(1)}")
+        assert exported.returncode == 0, exported.stderr
+        judge = ["openssl", "pkcs12", "-legacy", "-in", again, "-passin", f"pass:{PASSWORD}", "-noout"]
+        if subprocess.run(judge, capture_output=True, check=False).returncode == 0:
+            break
+    assert read_back(again) == {host.key_id("new")}
 
 
 def test_a_key_on_a_curve_opens(host: Host) -> None:
@@ -227,16 +245,18 @@ def test_a_mail_opens_where_mail_is_read(host: Host, gpg: Path) -> None:
     host.run(item)
     message = host.folder / "smime.p7m"
     message.write_bytes(email.message_from_bytes((host.out / "mail.eml").read_bytes()).get_payload(decode=True))
-    p12 = host.folder / "old.p12"
-    done(
-        *("openssl", "pkcs12", "-export", "-legacy", "-inkey", host.folder / "old.key", "-in", host.folder / "old.pem"),
-        *("-name", "old", "-passout", "stdin", "-out", p12),
-    )
+
+    def export_recipient(attempt: int) -> Path:
+        path = host.folder / f"old-{attempt}.p12"
+        pair = ("-inkey", host.folder / "old.key", "-in", host.folder / "old.pem")
+        done("openssl", "pkcs12", "-export", "-legacy", *pair, "-name", "old", "-passout", "stdin", "-out", path)
+        return path
+
     base = host.folder / "mail.nss"
     base.mkdir()
     done("certutil", "-N", "-d", f"sql:{base}", "--empty-password")
-    done("pk12util", "-i", p12, "-d", f"sql:{base}", "-w", host.folder / "password")
+    done("pk12util", "-i", export_recipient(0), "-d", f"sql:{base}", "-w", host.folder / "password")
     assert 'filename="mail.p12"' in done("cmsutil", "-D", "-d", f"sql:{base}", "-i", message)
-    assert "secret keys imported: 1" in gpgsm(gpg, "--import", p12).stderr
+    import_into_gpgsm(gpg, export_recipient)
     opened = gpgsm(gpg, "--decrypt", message)
     assert 'filename="mail.p12"' in opened.stdout, opened.stderr
