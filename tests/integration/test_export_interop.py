@@ -136,7 +136,7 @@ def gpgsm(home: Path, *words: object) -> subprocess.CompletedProcess[str]:
     return run(*base, *words)
 
 
-def import_into_gpgsm(home: Path, write_file: Callable[[int], Path]) -> None:
+def import_into_gpgsm(home: Path, key_id: str, write_file: Callable[[int], Path]) -> None:
     """Import a key from the legacy PKCS#12 file that ``write_file`` writes for each attempt, with a new salt.
 
     gpgsm 2.2 derives a wrong 3DES key from one salt in 128, whichever program wrote the file: its key derivation
@@ -149,7 +149,7 @@ def import_into_gpgsm(home: Path, write_file: Callable[[int], Path]) -> None:
             return
         assert "error parsing or decrypting the PKCS#12 file" in report
         key_ids, _certificates = read_pkcs12(path, PASSWORD, "-legacy")
-        assert len(key_ids) == 1
+        assert key_ids == {key_id}
     pytest.fail(f"gpgsm imported none of four files: {report}")
 
 
@@ -190,7 +190,7 @@ def test_gpgsm_opens_legacy(host: Host, gpg: Path) -> None:
         host.run(host.item("new", dest=path.name, profile="legacy"))
         return path
 
-    import_into_gpgsm(gpg, export)
+    import_into_gpgsm(gpg, host.key_id("new"), export)
     ident = re.search(r"ID: 0x([0-9A-F]+)", gpgsm(gpg, "--list-secret-keys").stdout)
     assert ident
     again = gpg / "again.p12"
@@ -257,6 +257,6 @@ def test_a_mail_opens_where_mail_is_read(host: Host, gpg: Path) -> None:
     done("certutil", "-N", "-d", f"sql:{base}", "--empty-password")
     done("pk12util", "-i", export_recipient(0), "-d", f"sql:{base}", "-w", host.folder / "password")
     assert 'filename="mail.p12"' in done("cmsutil", "-D", "-d", f"sql:{base}", "-i", message)
-    import_into_gpgsm(gpg, export_recipient)
+    import_into_gpgsm(gpg, host.key_id("old"), export_recipient)
     opened = gpgsm(gpg, "--decrypt", message)
     assert 'filename="mail.p12"' in opened.stdout, opened.stderr
