@@ -271,8 +271,8 @@ releases:
       - provision - with ``rotation_dir``, a new combined file reaches its directory
         only together with its certificate.
       - request, restore_host - an encrypted successor or predecessor is no longer
-        called unreadable. For a lost key without an item, they say how to request
-        it.
+        called unreadable, and is requested for the owner in its key's item. For a
+        lost key without an item, they say how to request it.
       - restore_host - requests the keys again if the vault lacks or refuses the open
         request.
       - retire_host - no longer revokes the certificates of delivered or imported

@@ -71,14 +71,21 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
 
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
     """
+    item = find_item(location, items)
+    if age_locations.get_file(location) in items:
+        return item
+    return select_protection(item)
+
+
+def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the item of the key that is at a location, or whose successor or predecessor is; or no options."""
     location = age_locations.get_file(location)
     if location in items:
         return items[location]
     base, suffix_count = _ROTATION_SUFFIX.subn("", location)
     if not suffix_count:
         return {}
-    item = items.get(base) or _find_by_base_path(base, items.values())
-    return select_protection(item)
+    return items.get(base) or _find_by_base_path(base, items.values())
 
 
 def build_request_item(row: Mapping[str, Any], items: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:

@@ -116,9 +116,9 @@ def _choose_owners(
     revisions_by_key = records.read_revisions(task.vault, {str(row["key_id"]) for row in lost})
     owned: list[protocol.LostRow] = []
     for row in lost:
-        item = items_by_location.get(location_notes.normalize(age_locations.get_file(row["key"])))
+        item = derived_items.find_item(location_notes.normalize(row["key"]), items_by_location)
         archived_for = key_history.collect_owners(revisions_by_key[str(row["key_id"])])
-        declared = item["key_owner"] if item else None
+        declared = item.get("key_owner")
         owner = lost_key_requests.choose_owner(task.host, task.params["key_owner"], declared, archived_for)
         owned.append({**row, "request_owner": owner, "request_id": None})
     return owned
