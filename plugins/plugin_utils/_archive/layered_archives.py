@@ -29,3 +29,8 @@ def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) 
     except PostQuantumLayerRefused as error:
         return {"class": type(error).__name__, "message": str(error)}
     return None
+
+
+def explain_not_generated(location: str, reason: str) -> PostQuantumLayerRefused:
+    """Return the refusal to generate an ML-KEM key that could not be archived."""
+    return PostQuantumLayerRefused(f"{location} was not generated, because it could not be archived: {reason}")

@@ -124,15 +124,18 @@ class RotationItems:
         item = typed.normalize_declared_key(self._declared[key])
         return bool(self._params["recovery_groups"]) and typed.is_archived(item)
 
-    def list_archive_items(self, keys: Iterable[str]) -> list[Any]:
-        """Return the items of key_archive for those of these keys that are archived."""
-        return self._convert([self._declared[key] for key in keys if self.is_archived(key)], "key_archive")
+    def list_archive_items(self, algorithms: Mapping[str, str | None]) -> list[Any]:
+        """Return the items of key_archive for the archived keys among these, each with the usage of its algorithm.
+
+        ``algorithms`` has, by key reference, the algorithm of the existing key, which may not be the declared one.
+        """
+        items = self._convert([self._declared[key] for key in algorithms if self.is_archived(key)], "key_archive")
+        return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
 
     def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
         """Return the items of key_archive for those of these keys that are archived and get a successor."""
         algorithms = {key.key: key.row["algorithm"] for key in keys if key.plan.step is not NextStep.CERTIFY}
-        items = self.list_archive_items(algorithms)
-        return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
+        return self.list_archive_items(algorithms)
 
     def build_lists(self, key: PlannedKey) -> ModuleLists:
         """Return, by module, the items that certify a key again, or that generate, archive and certify its successor.

@@ -31,6 +31,9 @@ class Modules(Protocol):
     def check_archiving(self) -> None:
         """Raise an error if no key could be archived, because the vault is missing or the groups are unusable."""
 
+    def find_unarchivable(self, items: ModuleLists) -> dict[str, str]:
+        """Return, by location, why one of these new keys could not be archived although others could."""
+
     def provision(self, items: ModuleLists) -> PassResult:
         """Run the steps of provisioned_keys. Its result has the failures."""
 

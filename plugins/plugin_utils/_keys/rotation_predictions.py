@@ -10,14 +10,16 @@ Check mode changes no files, so it plans from a description of what they would b
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_preparation, rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import InspectedKey, PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_items import ModuleLists
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_rows import CheckedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
@@ -39,7 +41,23 @@ def stop_failing_keys(state: RotationState, modules: Modules) -> None:
         elif key.plan.step is not NextStep.NONE:
             lists[key.key] = rotation_steps.build_lists(state, key)
     rotation_preparation.check_before_spending(state, modules, lists)
+    _stop_unarchivable_keys(state, modules, lists)
     _stop_urgent_keys(state, [key for key in later if key.plan.step is NextStep.PREPARE])
+
+
+def _stop_unarchivable_keys(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:
+    """Stop the keys whose next successors would not be generated, because they could not be archived."""
+    items: ModuleLists = {"private_key": [], "key_archive": []}
+    owners = {}
+    for key in state.list_open(lists):
+        for successor in lists[key]["private_key"]:
+            owners[successor["key"]] = key
+            items["private_key"].append(successor)
+        items["key_archive"] += lists[key]["key_archive"]
+    if not items["key_archive"]:
+        return
+    for location, reason in modules.find_unarchivable(items).items():
+        state.progress.fail(owners[location], layered_archives.explain_not_generated(location, reason))
 
 
 def _stop_urgent_keys(state: RotationState, keys: Sequence[PlannedKey]) -> None:

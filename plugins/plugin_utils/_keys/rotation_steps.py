@@ -29,7 +29,7 @@ def switch(state: RotationState, modules: Modules) -> None:
         return
     keys = [key.key for key in planned]
     state.switched.update(keys)
-    archive_items = _list_unrecorded(state, keys)
+    archive_items = _list_unrecorded(state, planned)
     attach_archive_facts(state, archive_items, is_stable=False)
 
     activated = {key.key for key in planned if key.plan.step is NextStep.SWITCH}
@@ -49,16 +49,20 @@ def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
     return not (key.key in state.switched or was_announced or state.is_waiting_for_issuer(key.key))
 
 
-def _list_unrecorded(state: RotationState, keys: Sequence[str]) -> list[Any]:
-    """Return the items of key_archive for the keys whose new certificate this task has not itself recorded."""
+def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> list[Any]:
+    """Return the items of key_archive for the keys whose new certificate this task has not itself recorded.
+
+    The declared algorithm and usage may have changed since an earlier run activated a key.
+    """
     if state.check_mode:
         return []
-    unrecorded = []
-    for key in keys:
-        was_installed = key in state.prepared and state.items.get_issuer(key) is not None
-        if state.items.rotated[key]["certificate"] and not was_installed:
-            unrecorded.append(key)
-    return state.items.list_archive_items(unrecorded)
+    new_algorithms = {}
+    for key in planned:
+        was_installed = key.key in state.prepared and state.items.get_issuer(key.key) is not None
+        if state.items.rotated[key.key]["certificate"] and not was_installed:
+            is_active = key.plan.step is NextStep.FINISH
+            new_algorithms[key.key] = key.row["algorithm"] if is_active else key.row["next_algorithm"]
+    return state.items.list_archive_items(new_algorithms)
 
 
 def _record_certificates(state: RotationState, modules: Modules, items: Sequence[Any]) -> None:

@@ -25,7 +25,6 @@ from typing import cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
     FormatError,
-    PostQuantumLayerRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
@@ -42,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    layered_archives,
     lost_keys,
     signing_register,
 )
@@ -145,9 +145,7 @@ def _refuse_unarchivable(
     reply, _expected = _call_host(task, expected, {"announce": True})
     for row in reply.results:
         if row["key"] in reasons and row["action"] in ("created", "replaced"):
-            raise PostQuantumLayerRefused(
-                f"{row['key']} was not generated, because it could not be archived: {reasons[row['key']]}"
-            )
+            raise layered_archives.explain_not_generated(row["key"], reasons[row["key"]])
 
 
 def _change_keys(

@@ -304,7 +304,7 @@ def run_steps(task: _Task, host: HostPass, fatal_at_first: ErrorClasses = HOST_W
 
 
 def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorClasses, outcome: PassResult) -> None:
-    generate = partial(private_key.run, unarchivable=_find_unarchivable(task, host.items))
+    generate = partial(private_key.run, unarchivable=find_unarchivable(task, host.items))
     generated = _run_module(task, host, "private_key", generate, fatal=fatal_at_first)  # 1
     outcome.add("generated", generated)
     if outcome.fatal:
@@ -342,7 +342,7 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         outcome.add("archived", replace(again, result=pass_results.merge_archives(archived.result, again.result)))
 
 
-def _find_unarchivable(task: _Task, items: ItemsByModule) -> dict[str, str]:
+def find_unarchivable(task: _Task, items: ItemsByModule) -> dict[str, str]:
     """Return, by location, why a new ML-KEM key could not be archived to the task's recovery groups."""
     kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
     locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]

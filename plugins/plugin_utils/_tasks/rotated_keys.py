@@ -335,6 +335,10 @@ class _Modules:
             self._build_module_task("key_archive", [], **self._state.items.archive_settings)
         )
 
+    def find_unarchivable(self, items: ModuleLists) -> dict[str, str]:
+        task = self._build_task(self._state.calls.send_pass, **self._state.items.archive_settings)
+        return provisioned_keys.find_unarchivable(task, items)
+
     def provision(self, items: ModuleLists) -> PassResult:
         settings = self._state.items.archive_settings if items["key_archive"] else {}
         task = self._build_task(self._state.calls.send_pass, **settings)
