@@ -286,6 +286,8 @@ releases:
       - rotate - after a switch on SoftHSM was killed, the next run leaves no copy of
         the new key under the successor's label.
       - rotate - archives a replaced key with its own usage if its successor has another.
+      - rotate - the expired certificate of a removed successor no longer blocks the
+        next one.
       - rotate - keeps a TLS key's traditional format, DH parameters, symbolic links
         to certificates and CSRs, the permissions of a token key's certificate, and
         a valid chain that the CA omits. It removes an old certificate that a keystore

@@ -114,7 +114,7 @@ def list_paths(reply: Sequence[CertificateFacts], key_id: str) -> list[tuple[Cer
         return candidate.is_current, not candidate.facts.is_authority, candidate.not_after
 
     matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
-    paths = [_complete_path([max(matching or candidates, key=rank)], candidates)]
+    paths = [_complete_path([max(matching or _list_leaves(candidates), key=rank)], candidates)]
     while branch := _find_branch(paths, candidates):
         paths.append(_complete_path(branch, candidates))
     return [_list_facts(path) for path in paths]
@@ -127,6 +127,14 @@ def find_chain_expiry(certificates: Sequence[CertificateFacts]) -> str | None:
         expiry_times = [describe.describe_certificate(issuer)["not_after"] for issuer in path[1:]]
         path_ends.append(min(filter(None, expiry_times), default=""))
     return max(path_ends, default="") or None
+
+
+def _list_leaves(candidates: Sequence[_Candidate]) -> Sequence[_Candidate]:
+    """Return the certificates with which a chain can begin. A valid issuer must not stand in for an expired one."""
+    end_entities = [candidate for candidate in candidates if not candidate.facts.is_authority]
+    issuers = {candidate.issuer for candidate in candidates if candidate.issuer != candidate.subject}
+    lowest_cas = [candidate for candidate in candidates if candidate.subject not in issuers]
+    return end_entities or lowest_cas or candidates
 
 
 def _list_facts(path: Sequence[_Candidate]) -> tuple[CertificateFacts, ...]:

@@ -22,10 +22,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    BannedRefused,
-    FormatError,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal

@@ -33,9 +33,13 @@ def _pems(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     folder = tmp_path_factory.mktemp("replies")
     root, old = authority(folder / "root"), authority(folder / "old")
     sub = authority(folder / "sub", root)
+    former_csr = folder / "former-request.pem"
+    former_csr.write_text(authorities.create_csr(folder, "former"))
+    sign_expired = ("-CA", sub.certificate, "-CAkey", sub.key, "-days", -1)
     return {
         "leaf": authorities.signed_by_openssl(sub, authorities.create_csr(folder, "web")),
         "other": authorities.signed_by_openssl(sub, authorities.create_csr(folder, "other")),
+        "former": openssl("x509", "-req", "-in", former_csr, *sign_expired).decode(),
         "sub": own(sub),
         "root": own(root),
         "old": own(old),
@@ -62,6 +66,8 @@ def find_path(pems: dict[str, str], reply: bytes) -> str:
         ("leaf sub cross back old", "leaf sub cross old"),
         ("leaf root", "leaf"),
         ("other sub", "other sub"),
+        ("former sub root", "former sub root"),
+        ("expired old", "expired old"),
     ],
 )
 def test_the_path_in_any_order(pems: dict[str, str], sent: str, path: str) -> None:
