@@ -286,8 +286,8 @@ releases:
       - rotate - after a switch on SoftHSM was killed, the next run leaves no copy of
         the new key under the successor's label.
       - rotate - archives a replaced key with its own usage if its successor has another.
-      - rotate - the expired certificate of a removed successor no longer blocks the
-        next one.
+      - rotate - the certificate of a removed successor no longer blocks the next
+        one if it has expired or was installed by hand.
       - rotate - keeps a TLS key's traditional format, DH parameters, symbolic links
         to certificates and CSRs, the permissions of a token key's certificate, and
         a valid chain that the CA omits. It removes an old certificate that a keystore
@@ -401,9 +401,10 @@ releases:
         Changes / Porting Guide".
       security_fixes:
       - compromise - no longer succeeds while a service still presents the stolen
-        key, or without a ban if a host's second compromise is first reported with
-        ``keyops_rebuilt``. A successor from before the ban is not used. Its report
-        names every key that it could not check, and the steps for a CA's stolen key.
+        key, while that key's own file is unreadable, or without a ban if a host's
+        second compromise is first reported with ``keyops_rebuilt``. A successor from
+        before the ban is not used. Its report names every key that it could not check,
+        and the steps for a CA's stolen key.
       - key_archive, key_import - refuse an X25519 key that was converted from a known
         Ed25519 key, because it contains the signing secret. The audit finds those
         that are already archived (upgrade step 6).

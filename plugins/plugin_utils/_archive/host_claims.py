@@ -68,17 +68,23 @@ def find_keys_of_host(
 
 
 def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
-    """Return whether the vault shows that a key was at the path or URI ``key``, or was to replace the key there."""
+    """Return whether the vault shows that a key was at the path or URI ``key``, or was to replace the key there.
+
+    ``key`` may be a successor's location too, although a successor is archived under the location of its key.
+    """
     revisions = records.read_valid(vault, [key_id])[key_id]
     locations = [signing_register.find_location(vault, key_id)]
     for revision in revisions:
         if revision.host == host:
             locations.append(revision.place)
 
-    name_in_rotation_dir = "_".join(key.split("/")[-2:])
-    for location in locations:
-        if key in (location, location.replace(".next", "")):
-            return True
-        if location.endswith(f"/{name_in_rotation_dir}.next"):
+    for location in filter(None, locations):
+        if location == key or _is_successor(location, key) or _is_successor(key, location):
             return True
     return False
+
+
+def _is_successor(location: str, key: str) -> bool:
+    """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
+    name_in_rotation_dir = "_".join(key.split("/")[-2:])
+    return location.replace(".next", "") == key or location.endswith(f"/{name_in_rotation_dir}.next")

@@ -85,6 +85,20 @@ def list_for_old_libraries(searches: Mapping[str, SearchResult]) -> list[str]:
     return steps
 
 
+def list_for_unreadable_keys(host: str, stolen: Mapping[str, str]) -> Iterator[str]:
+    """Yield a step for each unreadable key of a host that may be a stolen one; ``stolen`` has the IDs by location."""
+    for location, key_id in stolen.items():
+        correct = offer("Correct its passphrase or PIN in keyops_keys", "correct")
+        restore = offer("restore it", "restore_file", host=host, path=location)
+        move = offer("Otherwise move it away", "move_file", host=host, path=location)
+        generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
+        yield (
+            f"{host}:{location} may still be the stolen key {key_id[:16]}, but cannot be read, so it was not replaced. "
+            f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for "
+            "that. Then run this again."
+        )
+
+
 def _select_whole_files(searches: Mapping[str, SearchResult]) -> dict[str, SearchResult]:
     """Return the searches with only the keys that have a file to themselves."""
     selected = {}

@@ -25,7 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    host_claims,
+    location_notes,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -193,6 +197,29 @@ class SearchResult:
     def list_certificates(self, host: str, key_ids: Collection[str]) -> list[KnownCertificate]:
         """Return the certificates of these keys that the search of the host found."""
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)
+
+
+def find_unreadable_stolen_keys(
+    vault: Vault, survey: Survey, host: str, search: SearchResult, key_ids: Collection[str]
+) -> dict[str, str]:
+    """Return, by location, the stolen keys that the vault has at a declared location that the host could not read.
+
+    A key that a rotation has replaced there is left out, and so is one that only needs a newer library.
+    """
+    unreadable = {key.path for key in search.keys if key.is_declared and not (key.key_id or key.library_problem)}
+    if not unreadable:
+        return {}
+
+    rotations = key_notes.read_replacements(vault, key_ids)
+    replaced = {(rotation["key_id"], rotation["key"]) for rotation in rotations if rotation["host"] == host}
+    stolen = {}
+    for key_id in sorted(host_claims.find_keys_of_host(vault, host, key_ids)):
+        locations = list_locations(vault, survey, host, key_id)
+        files = {location_notes.normalize(age_locations.get_file(location)) for location in locations}
+        for path in sorted(unreadable):
+            if location_notes.normalize(path) in files and (key_id, path) not in replaced:
+                stolen[path] = key_id
+    return stolen
 
 
 def parse_search_result(result: object) -> SearchResult:

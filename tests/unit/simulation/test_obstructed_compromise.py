@@ -1,0 +1,99 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A compromise when the stolen key's file cannot be read, or its successor has a certificate from the operator."""
+
+import os
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from post_quantum_files import compute_key_id, openssl
+from simulation import services
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+
+def play(world, playbook, **variables):
+    with mock.patch.dict(os.environ, world.build_environment()):
+        return playbooks.play(world.build_site(), Run(playbook, variables))
+
+
+def report_theft(world, key_id):
+    return play(world, "compromise", keyops_compromised_keys=[key_id], keyops_reason="stolen")
+
+
+def read_key_id(item):
+    return compute_key_id(openssl("pkey", "-in", item["key"], "-passin", f"pass:{services.PASSPHRASE}"))
+
+
+@pytest.mark.parametrize("name", ["signing", "old-files"])
+def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name):
+    world = simulation.world
+    host = world.add_host(name)
+    item = host.items[name]
+    item["passphrase"] = services.PASSPHRASE
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(item)
+
+    item["passphrase"] = "a mistyped passphrase"
+    outcome = report_theft(world, stolen_id)
+    assert not outcome.succeeded
+    assert f"{host.name}:{item['key']} may still be the stolen key {stolen_id[:16]}" in outcome.screen
+
+    item["passphrase"] = services.PASSPHRASE
+    assert report_theft(world, stolen_id).succeeded
+    assert read_key_id(item) != stolen_id
+
+    item["passphrase"] = "a mistyped passphrase"
+    assert report_theft(world, stolen_id).succeeded
+
+
+@pytest.mark.parametrize("name", ["signing", "old-files"])
+def test_only_the_stolen_keys_damaged_file_is_left_to_do(simulation, name):
+    world = simulation.world
+    items = world.add_host(name, "other").items
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(items[name])
+    other_id = read_key_id(items["other"])
+    damaged = Path(items[name]["key"])
+    damaged.write_text("damaged")
+
+    assert report_theft(world, other_id).succeeded
+    outcome = report_theft(world, stolen_id)
+    assert not outcome.succeeded
+    assert "move it away" in outcome.screen
+
+    damaged.rename(world.desk / damaged.name)
+    if name == "old-files":
+        items[name]["lost"] = "replace"
+    assert play(world, "provision").succeeded
+    assert report_theft(world, stolen_id).succeeded
+
+
+@pytest.mark.parametrize("has_rotation_dir", [False, True])
+@pytest.mark.parametrize("name", ["signing", "old-files"])
+def test_the_operators_certificate_of_a_discarded_successor_is_replaced(simulation, name, has_rotation_dir):
+    world = simulation.world
+    host = world.add_host(name)
+    item = host.items[name]
+    if has_rotation_dir:
+        item["rotation_dir"] = str(host.disk / "rotation")
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(item)
+
+    item["issuer"] = False
+    play(world, "rotate", keyops_rotate_key_ids=[stolen_id])
+    (successor,) = host.disk.rglob("*.key.next")
+    successor_id = compute_key_id(successor.read_bytes())
+    certificate = str(successor).replace(".key.next", ".pem.next")
+    usage = "digitalSignature" if name == "signing" else "keyAgreement"
+    extensions = ["-addext", f"keyUsage={usage}", "-addext", "basicConstraints=CA:false"]
+    openssl("req", "-x509", "-key", successor, "-subj", "/CN=Manual", "-days", "9999", *extensions, "-out", certificate)
+    del item["issuer"]
+
+    outcome = report_theft(world, stolen_id)
+
+    assert outcome.succeeded, outcome.message
+    assert read_key_id(item) not in (stolen_id, successor_id)
