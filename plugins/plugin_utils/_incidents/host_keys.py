@@ -217,7 +217,9 @@ def find_unreadable_stolen_keys(
         locations = list_locations(vault, survey, host, key_id)
         files = {location_notes.normalize(age_locations.get_file(location)) for location in locations}
         for path in sorted(unreadable):
-            if location_notes.normalize(path) in files and (key_id, path) not in replaced:
+            declared = location_notes.normalize(path)
+            is_recorded = any(host_claims.is_key_or_successor(file, declared) for file in files)
+            if is_recorded and (key_id, path) not in replaced:
                 stolen[path] = key_id
     return stolen
 

@@ -28,13 +28,18 @@ def read_key_id(item):
     return compute_key_id(openssl("pkey", "-in", item["key"], "-passin", f"pass:{services.PASSPHRASE}"))
 
 
+@pytest.mark.parametrize("origin", ["provision", "rotate", "rotation_dir"])
 @pytest.mark.parametrize("name", ["signing", "old-files"])
-def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name):
+def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name, origin):
     world = simulation.world
     host = world.add_host(name)
     item = host.items[name]
     item["passphrase"] = services.PASSPHRASE
+    if origin == "rotation_dir":
+        item["rotation_dir"] = str(host.disk / "rotation")
     assert play(world, "provision").succeeded
+    if origin != "provision":
+        assert play(world, "rotate", keyops_rotate_key_ids=[read_key_id(item)]).succeeded
     stolen_id = read_key_id(item)
 
     item["passphrase"] = "a mistyped passphrase"
