@@ -275,6 +275,8 @@ releases:
         lost key without an item, they say how to request it.
       - restore_host - requests the keys again if the vault lacks or refuses the open
         request.
+      - retire_host - refuses a host whose declared key is on a token that is absent
+        or lacks its PIN, instead of leaving that key behind.
       - retire_host - no longer revokes the certificates of delivered or imported
         keys, or of keys that another host may share, and no longer deletes a configuration
         file that embeds a key. It finishes all checks and records the retirement
@@ -401,10 +403,10 @@ releases:
         Changes / Porting Guide".
       security_fixes:
       - compromise - no longer succeeds while a service still presents the stolen
-        key, while that key's own file is unreadable, or without a ban if a host's
-        second compromise is first reported with ``keyops_rebuilt``. A successor from
-        before the ban is not used. Its report names every key that it could not check,
-        and the steps for a CA's stolen key.
+        key, while a declared key is unreadable or its token absent, or without a
+        ban if a host's second compromise is first reported with ``keyops_rebuilt``.
+        A successor from before the ban is not used. Its report names every key that
+        it could not check, and the steps for a CA's stolen key.
       - key_archive, key_import - refuse an X25519 key that was converted from a known
         Ed25519 key, because it contains the signing secret. The audit finds those
         that are already archived (upgrade step 6).

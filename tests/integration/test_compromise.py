@@ -16,10 +16,12 @@ from pathlib import Path
 
 import pytest
 import story
+import tokens
 from authorities import authority
 from estate import TLS, Estate
 from outside import inspect_vault, key_id
 from story import openssl
+from token_host import TokenHost
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
@@ -330,3 +332,32 @@ def test_the_playbook_retires_a_host(fleet):
     assert revoked == {"mail": True, "ssh": False, "www": True}
     assert fleet.is_revoked(next(web1.host.folder.glob("mail.pem.*")))
     assert not web1.host.run("lost_key_info")["results"]
+
+
+def test_a_key_on_an_absent_token_is_not_overlooked(fleet, monkeypatch):
+    store = tokens.softhsm(fleet.directory / "hsm")
+    store.pins["pin"] = "123456"
+    monkeypatch.setenv("SOFTHSM2_CONF", store.environment["SOFTHSM2_CONF"])
+    initialize = ["softhsm2-util", "--init-token", "--free", "--label", "ops", "--so-pin", "12345678"]
+    assert store.run([*initialize, "--pin", store.pins["pin"]]).returncode == 0
+    token = TokenHost(store, "ops", fleet.directory / "web1" / "state")
+    item = token.key("tls", usage="authentication")
+    stolen = token.run(item)["results"][0]["key_id"]
+    keys = {"web1": [{**item, "issuer": False}]}
+    assert fleet.play("provision", keys).returncode == 0
+
+    (attached,) = (store.folder / "tokens").iterdir()
+    detached = attached.rename(store.folder / "detached")
+    theft = fleet.play("compromise", keys, keyops_compromised_keys=[stolen])
+    assert theft.returncode == 2 and "Attach its token" in theft.stdout, theft.stdout[-3000:]
+    retirement = fleet.play("retire_host", keys, keyops_host="web1")
+    assert retirement.returncode == 2 and "Attach its token" in retirement.stdout, retirement.stdout[-3000:]
+
+    detached.rename(attached)
+    theft = fleet.play("compromise", keys, keyops_compromised_keys=[stolen])
+    assert theft.returncode == 0, theft.stdout[-3000:]
+    assert token.seen()["tls"]["Private"] != stolen[:40]
+
+    attached.rename(detached)
+    without_item = fleet.play("retire_host", {"web1": []}, keyops_host="web1")
+    assert without_item.returncode == 0, without_item.stdout[-3000:]

@@ -79,15 +79,12 @@ def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
             locations.append(revision.place)
 
     for location in filter(None, locations):
-        if is_key_or_successor(location, key) or is_key_or_successor(key, location):
+        if location == key or _is_successor(location, key) or _is_successor(key, location):
             return True
     return False
 
 
-def is_key_or_successor(location: str, key: str) -> bool:
-    """Return whether a location is ``key``, or that of its successor, beside it or in a ``rotation_dir``.
-
-    The signing register keeps the successor's location for a key that a rotation has generated.
-    """
+def _is_successor(location: str, key: str) -> bool:
+    """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
     name_in_rotation_dir = "_".join(key.split("/")[-2:])
-    return key in (location, location.replace(".next", "")) or location.endswith(f"/{name_in_rotation_dir}.next")
+    return location.replace(".next", "") == key or location.endswith(f"/{name_in_rotation_dir}.next")

@@ -9,9 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import list_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import (
+    SearchResult,
+    explain_token_access,
+)
 
 
 def explain_undecided(key_ids: Sequence[str]) -> str:
@@ -85,18 +89,28 @@ def list_for_old_libraries(searches: Mapping[str, SearchResult]) -> list[str]:
     return steps
 
 
-def list_for_unreadable_keys(host: str, stolen: Mapping[str, str]) -> Iterator[str]:
-    """Yield a step for each unreadable key of a host that may be a stolen one; ``stolen`` has the IDs by location."""
-    for location, key_id in stolen.items():
-        correct = offer("Correct its passphrase or PIN in keyops_keys", "correct")
-        restore = offer("restore it", "restore_file", host=host, path=location)
-        move = offer("Otherwise move it away", "move_file", host=host, path=location)
-        generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
-        yield (
-            f"{host}:{location} may still be the stolen key {key_id[:16]}, but cannot be read, so it was not replaced. "
-            f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for "
-            "that. Then run this again."
-        )
+def list_for_unreadable_keys(searches: Mapping[str, SearchResult]) -> Iterator[str]:
+    """Yield a step for each key in keyops_keys that its host cannot read, unless it only needs a newer library.
+
+    Any of them may be a stolen key that is in use: the vault does not know every location of a signing key.
+    """
+    for host, search in searches.items():
+        for key in search.keys:
+            if key.is_declared and key.read_problem and not key.library_problem:
+                remedy = _explain_unreadable_key(host, key.path)
+                yield f"{host} may use a stolen key, but cannot read {key.read_problem}. {remedy}. Then run this again."
+
+
+def _explain_unreadable_key(host: str, location: str) -> str:
+    """Return how to make a key readable, or how to do without it."""
+    if reference.is_token(location):
+        return explain_token_access()
+
+    correct = offer("Correct its passphrase in keyops_keys", "correct")
+    restore = offer("restore the file", "restore_file", host=host, path=location)
+    move = offer("Otherwise move it away", "move_file", host=host, path=location)
+    generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
+    return f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for that"
 
 
 def _select_whole_files(searches: Mapping[str, SearchResult]) -> dict[str, SearchResult]:

@@ -25,11 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    host_claims,
-    location_notes,
-    signing_register,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -127,7 +123,7 @@ class SearchRow(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class FoundKey:
-    """A key file on a host.
+    """A key in a file or on a token of a host.
 
     Attributes:
         is_declared: Whether the key is in keyops_keys.
@@ -145,6 +141,14 @@ class FoundKey:
         if self.row.get("part") is not None or self.row.get("embedded") or age_locations.is_identity(self.path):
             return True
         return self.row.get("container") in IN_CONFIGURATION
+
+    @property
+    def read_problem(self) -> str | None:
+        """The key's location and why the host cannot identify it; None if it has an ID."""
+        if self.key_id:
+            return None
+        error = self.row.get("error")
+        return _format_error(self.path, error if isinstance(error, Mapping) else {"message": "unreadable"})
 
     @property
     def support_problem(self) -> str | None:
@@ -199,29 +203,11 @@ class SearchResult:
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)
 
 
-def find_unreadable_stolen_keys(
-    vault: Vault, survey: Survey, host: str, search: SearchResult, key_ids: Collection[str]
-) -> dict[str, str]:
-    """Return, by location, the stolen keys that the vault has at a declared location that the host could not read.
-
-    A key that a rotation has replaced there is left out, and so is one that only needs a newer library.
-    """
-    unreadable = {key.path for key in search.keys if key.is_declared and not (key.key_id or key.library_problem)}
-    if not unreadable:
-        return {}
-
-    rotations = key_notes.read_replacements(vault, key_ids)
-    replaced = {(rotation["key_id"], rotation["key"]) for rotation in rotations if rotation["host"] == host}
-    stolen = {}
-    for key_id in sorted(host_claims.find_keys_of_host(vault, host, key_ids)):
-        locations = list_locations(vault, survey, host, key_id)
-        files = {location_notes.normalize(age_locations.get_file(location)) for location in locations}
-        for path in sorted(unreadable):
-            declared = location_notes.normalize(path)
-            is_recorded = any(host_claims.is_key_or_successor(file, declared) for file in files)
-            if is_recorded and (key_id, path) not in replaced:
-                stolen[path] = key_id
-    return stolen
+def explain_token_access() -> str:
+    """Return how to make a key on a token readable for the search, or how to do without it."""
+    correct = offer("Attach its token, or correct its URI or PIN in keyops_keys", "correct")
+    remove = offer("If the token no longer exists, remove the key's item", "correct")
+    return f"{correct}. {remove}"
 
 
 def parse_search_result(result: object) -> SearchResult:
@@ -237,7 +223,8 @@ def parse_search_result(result: object) -> SearchResult:
         return SearchResult(problem=escape_controls(message)[:300])
 
     try:
-        keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"])
+        # A key on a token that is absent, or that lists nothing without a PIN, has an error and may exist.
+        keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"] or row.get("error"))
         certificates = tuple(row["content"] for row in result["certificates"])
         omissions = tuple(map(str, result["not_looked_at"]))
         volumes = volume_reports.parse(result.get("volumes"))

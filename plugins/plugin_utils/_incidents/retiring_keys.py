@@ -24,7 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import (
+    FoundKey,
+    SearchResult,
+    explain_token_access,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -201,6 +205,8 @@ def require_recoverable(
     for item in keys:
         if item.key.library_problem:
             refusals.append(NotArchivedRefused(item.key.library_problem))
+        elif item.key.read_problem and reference.is_token(item.key.path):
+            refusals.append(NotArchivedRefused(f"{item.key.read_problem}. {explain_token_access()}"))
         elif not item.is_readable:
             move = offer("move the file away, and keep it", "move_file", path=item.key.path)
             if item.key.support_problem:

@@ -390,9 +390,7 @@ def _list_remaining_steps(
     """
     steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
     steps += compromise_steps.list_for_hosts(searches, key_ids, _find_only_copies(survey, key_ids, searches))
-    for name, search in searches.items():
-        unreadable = host_keys.find_unreadable_stolen_keys(task.vault, survey, name, search, key_ids)
-        steps += compromise_steps.list_for_unreadable_keys(name, unreadable)
+    steps += compromise_steps.list_for_unreadable_keys(searches)
     upgrades = compromise_steps.list_for_old_libraries(searches)
     if upgrades and (unknown or _has_post_quantum_key(task, survey, key_ids)):
         steps += upgrades

@@ -20,8 +20,8 @@ def play(world, playbook, **variables):
         return playbooks.play(world.build_site(), Run(playbook, variables))
 
 
-def report_theft(world, key_id):
-    return play(world, "compromise", keyops_compromised_keys=[key_id], keyops_reason="stolen")
+def report_theft(world, *key_ids):
+    return play(world, "compromise", keyops_compromised_keys=list(key_ids), keyops_reason="stolen")
 
 
 def read_key_id(item):
@@ -45,18 +45,15 @@ def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name, or
     item["passphrase"] = "a mistyped passphrase"
     outcome = report_theft(world, stolen_id)
     assert not outcome.succeeded
-    assert f"{host.name}:{item['key']} may still be the stolen key {stolen_id[:16]}" in outcome.screen
+    assert f"{host.name} may use a stolen key, but cannot read {item['key']}" in outcome.screen
 
     item["passphrase"] = services.PASSPHRASE
     assert report_theft(world, stolen_id).succeeded
     assert read_key_id(item) != stolen_id
 
-    item["passphrase"] = "a mistyped passphrase"
-    assert report_theft(world, stolen_id).succeeded
 
-
-@pytest.mark.parametrize("name", ["signing", "old-files"])
-def test_only_the_stolen_keys_damaged_file_is_left_to_do(simulation, name):
+@pytest.mark.parametrize("name", ["signing", "old-files", "shop"], ids=["signing", "decryption", "combined file"])
+def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
     world = simulation.world
     items = world.add_host(name, "other").items
     assert play(world, "provision").succeeded
@@ -65,16 +62,38 @@ def test_only_the_stolen_keys_damaged_file_is_left_to_do(simulation, name):
     damaged = Path(items[name]["key"])
     damaged.write_text("damaged")
 
-    assert report_theft(world, other_id).succeeded
-    outcome = report_theft(world, stolen_id)
+    outcome = report_theft(world, stolen_id, other_id)
     assert not outcome.succeeded
     assert "move it away" in outcome.screen
+    assert read_key_id(items["other"]) != other_id
 
     damaged.rename(world.desk / damaged.name)
     if name == "old-files":
         items[name]["lost"] = "replace"
     assert play(world, "provision").succeeded
     assert report_theft(world, stolen_id).succeeded
+
+
+@pytest.mark.parametrize("name", ["www", "mail"])
+def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
+    world = simulation.world
+    first = world.add_host(name)
+    assert play(world, "provision").succeeded
+    second = world.add_host()
+    second.copy_key(first, name)
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(first.items[name])
+    copy = Path(second.items[name]["key"])
+    content = copy.read_bytes()
+
+    copy.write_bytes(content[:100])
+    outcome = report_theft(world, stolen_id)
+    assert not outcome.succeeded
+    assert f"{second.name} may use a stolen key, but cannot read {copy}" in outcome.screen
+
+    copy.write_bytes(content)
+    assert report_theft(world, stolen_id).succeeded
+    assert read_key_id(second.items[name]) != stolen_id
 
 
 @pytest.mark.parametrize("has_rotation_dir", [False, True])
