@@ -108,7 +108,7 @@ def _explain_unreadable_key(host: str, location: str) -> str:
 
     correct = offer("Correct its passphrase in keyops_keys", "correct")
     restore = offer("restore the file", "restore_file", host=host, path=location)
-    move = offer("Otherwise move it away", "move_file", host=host, path=location)
+    move = offer("Otherwise move it to another directory", "move_file", host=host, path=location)
     generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
     return f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for that"
 

@@ -198,6 +198,10 @@ class SearchResult:
     failure: str = ""
     headers: tuple[Volume, ...] = ()
 
+    def is_unreadable(self, location: str) -> bool:
+        """Return whether the host cannot identify the key at this path or URI."""
+        return any(key.path == location and not key.key_id for key in self.keys)
+
     def list_certificates(self, host: str, key_ids: Collection[str]) -> list[KnownCertificate]:
         """Return the certificates of these keys that the search of the host found."""
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)

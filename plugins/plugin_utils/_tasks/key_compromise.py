@@ -463,6 +463,8 @@ def _write_report(
         if description in copies_in_use:
             continue
         search = searches.get(rotation["host"])
+        if search and search.is_unreadable(rotation["key"]):
+            continue  # a backup may have brought the stolen key back
         if search and (search.failure or search.problem):
             unconfirmed.append(description)
         else:

@@ -64,7 +64,7 @@ def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
 
     outcome = report_theft(world, stolen_id, other_id)
     assert not outcome.succeeded
-    assert "move it away" in outcome.screen
+    assert "move it to another directory" in outcome.screen
     assert read_key_id(items["other"]) != other_id
 
     damaged.rename(world.desk / damaged.name)
@@ -72,6 +72,31 @@ def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
         items[name]["lost"] = "replace"
     assert play(world, "provision").succeeded
     assert report_theft(world, stolen_id).succeeded
+
+
+@pytest.mark.parametrize("name", ["signing", "old-files"])
+def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation, name):
+    world = simulation.world
+    item = world.add_host(name).items[name]
+    item["passphrase"] = services.PASSPHRASE
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(item)
+    files = [Path(item["key"]), Path(item["certificate"]), Path(item["request"]["path"])]
+    backup = {path: path.read_bytes() for path in files}
+    assert play(world, "rotate", keyops_rotate_key_ids=[stolen_id]).succeeded
+    for path, content in backup.items():
+        path.write_bytes(content)
+
+    item["passphrase"] = "a mistyped passphrase"
+    outcome = report_theft(world, stolen_id)
+    assert not outcome.succeeded
+    assert "Replaced:" not in outcome.screen
+
+    item["passphrase"] = services.PASSPHRASE
+    outcome = report_theft(world, stolen_id)
+    assert outcome.succeeded, outcome.message
+    assert "Replaced:" in outcome.screen
+    assert read_key_id(item) != stolen_id
 
 
 @pytest.mark.parametrize("name", ["www", "mail"])
