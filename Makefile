@@ -94,7 +94,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 .PHONY: repetitions
 repetitions: setup
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) tests/tools/stage repetitions \
-		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lr '^import soak' tests/integration tests/unit | sort)
+		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lrE '^from harness import .*soak' tests/integration tests/unit | sort)
 
 .PHONY: systemd
 systemd: ## Let a timer renew nginx's certificate under real systemd, in an emulated machine (root)
@@ -182,7 +182,7 @@ newest-environment: collection
 	@tests/tools/venv --or-default $(build)/venv-newest dev $(newest_python)
 
 # What depends on the newest ansible-core and Python more than on root or hosts.
-on_newest := tests/integration/test_encrypted_variables.py tests/integration/test_bad_host.py tests/integration/test_openbao_login.py
+on_newest := tests/integration/plays/test_encrypted_variables.py tests/integration/plays/test_bad_host.py tests/integration/openbao/test_openbao_login.py
 
 .PHONY: unit
 unit: newest-environment ## Run the unit tests on the newest platform
@@ -265,12 +265,13 @@ molecule-fleet-hashicorp: vault-servers ## Run the scenario fleet with three Has
 hashicorp: vault-servers ## Test privileges, logins, faults, migration, the PKI engine and ACME on HashiCorp Vault (root)
 	$(step) "integration tests on HashiCorp Vault"
 	@KEYOPS_TEST_SERVER=hashicorp $(run) $(warm) pytest -k 'not namespace and (openbao or pki_engine)' \
-		tests/integration/test_openbao_{contract,privileges,login,faults,migrate,acme}.py tests/integration/test_{certificates,issuer_contract}.py
+		tests/integration/openbao/test_openbao_{contract,privileges,login,faults,migrate}.py \
+		tests/integration/certificates/test_{openbao_acme,certificates,issuer_contract}.py
 
 .PHONY: leak-hunt
 leak-hunt: setup ## Search everything that a full key lifecycle leaves behind for secrets (root)
 	$(step) "leak hunt: a whole story, and a search of all that it leaves behind"
-	@$(run) tests/tools/stage leak-hunt pytest $(slowest) tests/integration/test_leak_hunt.py
+	@$(run) tests/tools/stage leak-hunt pytest $(slowest) tests/integration/leaks/test_leak_hunt.py
 
 .PHONY: molecule-hsm
 molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts (root)
@@ -303,7 +304,7 @@ molecule-luks-and-age-sqlite: setup ## Run the scenario luks_and_age with a SQLi
 .PHONY: integration
 integration: setup agent ## Run the other integration tests
 	$(step) "integration tests: four files at a time, since they wait as well as work"
-	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) $(slowest) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/test_leak_hunt.py $(on_newest)) tests/integration
+	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) $(slowest) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/leaks/test_leak_hunt.py $(on_newest)) tests/integration
 
 .PHONY: newest
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)

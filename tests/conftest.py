@@ -11,11 +11,9 @@ import os
 import random
 import uuid
 
-import deprecations_plugin
 import hypothesis
-import prerequisites_plugin
 import pytest
-import soak
+from harness import deprecations_plugin, prerequisites_plugin, soak
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -40,7 +40,7 @@
       ansible.builtin.command:
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ project_folder }}/tests/lib/sent_mail.py"
+          - "{{ project_folder }}/tests/lib/encrypted_data/sent_mail.py"
           - "{{ scenario_folder }}/certificates"
           - "{{ scenario_folder }}/evidence"
           - "{{ how_many_mails }}"

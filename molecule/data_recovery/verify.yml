@@ -80,7 +80,7 @@
       ansible.builtin.command:
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ project_folder }}/tests/lib/recovered_mail.py"
+          - "{{ project_folder }}/tests/lib/encrypted_data/recovered_mail.py"
           - "{{ scenario_folder }}"
           - data
           - "{{ inventory_hostname }}"

@@ -23,7 +23,7 @@
       ansible.builtin.command:
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ project_folder }}/tests/lib/openbao_cluster.py"
+          - "{{ project_folder }}/tests/lib/vaults/openbao_cluster.py"
           - up
           - "{{ scenario_folder }}/cluster-1"
           - "3"

@@ -13,7 +13,7 @@
       ansible.builtin.command:
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ project_folder }}/tests/lib/openbao_cluster.py"
+          - "{{ project_folder }}/tests/lib/vaults/openbao_cluster.py"
           - down
           - "{{ scenario_folder }}/cluster-{{ item }}"
       changed_when: true

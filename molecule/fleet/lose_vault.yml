@@ -3,7 +3,7 @@
   hosts: localhost
   gather_facts: false
   vars:
-    snapshot: ["{{ ansible_playbook_python }}", "{{ project_folder }}/tests/lib/openbao_snapshot.py"]
+    snapshot: ["{{ ansible_playbook_python }}", "{{ project_folder }}/tests/lib/vaults/openbao_snapshot.py"]
     clusters: "{{ scenario_folder }}/cluster-"
     file: "{{ scenario_folder }}/snapshot"
   tasks:
@@ -19,7 +19,7 @@
 
     - name: Lose all nodes
       ansible.builtin.command:
-        argv: ["{{ ansible_playbook_python }}", "{{ project_folder }}/tests/lib/openbao_cluster.py", down, "{{ clusters }}1"]
+        argv: ["{{ ansible_playbook_python }}", "{{ project_folder }}/tests/lib/vaults/openbao_cluster.py", down, "{{ clusters }}1"]
       changed_when: true
 
     - name: Restore the snapshot into a new cluster

@@ -21,10 +21,10 @@ from pathlib import Path
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / "tests/lib"), str(CHECKOUT / ".build/collections")]
 
-import luks_images
-import story
-from openbao_cluster import Cluster
-from openbao_duties import Server
+from luks import luks_images
+from plays import story
+from vaults.openbao_cluster import Cluster
+from vaults.openbao_duties import Server
 
 #: The value of keyops_vault for the operator and for each agent.
 Vaults = dict[str, dict[str, object]]

@@ -22,11 +22,11 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parents[1] / "tests/lib"), str(HERE.parents[1] / ".build/collections")]
 
-import cards
-import story
-from correspondence import Office
-from openbao_cluster import Cluster
-from openbao_duties import Server
+from agents.correspondence import Office
+from hsm import cards
+from plays import story
+from vaults.openbao_cluster import Cluster
+from vaults.openbao_duties import Server
 
 
 def provide(variant: str, command: list[str]) -> int:

@@ -101,7 +101,7 @@
       ansible.builtin.command:
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ project_folder }}/tests/lib/opened_alone.py"
+          - "{{ project_folder }}/tests/lib/manual/opened_alone.py"
           - "{{ keyops_vault.path }}"
           - mail1
           - "{{ scenario_folder }}/people/emil"

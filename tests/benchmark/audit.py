@@ -6,7 +6,7 @@
 
     tests/tools/with-env python tests/benchmark/audit.py [keys]
 
-Each of both is a process of its own, as in a play. The facts of the hosts are made up (tests/lib/report_data.py), as is
+Each of both is a process of its own, as in a play. The facts of the hosts are made up (report_data.py), as is
 the vault, which is empty. Weak keys are looked for by size. The last figure is the library badkeys over a sample of RSA
 keys.
 """
@@ -25,9 +25,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib")]
 
-import gathered_facts as made
 import goals
-import report_data
+from auditing import gathered_facts as made
+from auditing import report_data
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (

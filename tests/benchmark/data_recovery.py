@@ -32,10 +32,10 @@ from pathlib import Path
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
-import encrypted_mail
 import goals
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+from encrypted_data import encrypted_mail
 
 GOAL = 20
 #: MB that the largest mailbox may take more than the smallest.

@@ -61,7 +61,7 @@ for one in found.keys:
 FLOW = """
 import json, sys
 sys.path[:0] = [sys.argv[1], sys.argv[2]]
-import discovering
+from auditing import discovering
 sys.stdout.write(json.dumps(discovering.look(sys.argv[3])))
 """
 

@@ -26,9 +26,9 @@ from measure import BUILD, CHECKOUT, FOLDER, OURS, Played, fresh_folder, play
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-import luks_images
-import story
-from authorities import authority
+from issuers.authorities import authority
+from luks import luks_images
+from plays import story
 
 GOAL = 1.2
 _PLAYBOOK = "keyops.lifecycle.provision"

@@ -26,7 +26,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-from efs_image import USER_USAGE, EfsFile, build_content, create_image
+from encrypted_data.efs_image import USER_USAGE, EfsFile, build_content, create_image
 
 #: Times the CPU time of ntfsdecrypt.
 GOAL = 1.2

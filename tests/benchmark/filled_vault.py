@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import datetime
 
-import story
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8

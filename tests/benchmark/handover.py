@@ -26,8 +26,8 @@ sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib"
 
 import filled_vault
 import goals
-import story
-from killing import fork
+from faults.killing import fork
+from plays import story
 
 SMALL, SECONDS, GROWTH = 1000, 300, 100
 

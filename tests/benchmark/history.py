@@ -24,9 +24,9 @@ from measure import BUILD, CHECKOUT, FOLDER, OURS, fresh_folder, play
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-import story
-from authorities import authority
-from outside import key_id
+from faults.outside import key_id
+from issuers.authorities import authority
+from plays import story
 
 GOAL = 1.2
 _HOSTS = ("host1", "host2", "host3")

@@ -24,8 +24,8 @@ from pathlib import Path
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / "tests/lib"), str(CHECKOUT / ".build/collections")]
 
-import old_archive
-import story
+from key_files import old_archive
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

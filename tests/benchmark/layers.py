@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib")]
 
 import goals
-import story
+from plays import story
 
 KEYS, ROUNDS, GOAL = 1000, 5, 1.1
 

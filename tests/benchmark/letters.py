@@ -23,9 +23,9 @@ sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib"
 
 import filled_vault
 import goals
-import story
-from correspondence import CODE, Office, type_into
-from killing import run_in_child
+from agents.correspondence import CODE, Office, type_into
+from faults.killing import run_in_child
+from plays import story
 
 PASSPHRASE = "a long passphrase"
 

@@ -26,7 +26,7 @@ sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib"
 
 import filled_vault
 import goals
-import story
+from plays import story
 
 GOAL = 5
 

@@ -25,11 +25,10 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-import story
-import token_scene
-import tokens
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import rsa
+from hsm import token_scene, tokens
+from plays import story
 
 KEYS, GOAL = 50, 1.5
 

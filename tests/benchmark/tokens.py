@@ -25,7 +25,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-import token_host
+from hsm import token_host
 
 KEYS, OBJECTS = 100, 1000
 GOAL_MADE, GOAL_AGAIN = 1.2, 2.0

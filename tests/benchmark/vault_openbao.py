@@ -34,7 +34,7 @@ import requests
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
-from openbao_cluster import Cluster
+from vaults.openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -30,9 +30,9 @@ from measure import BUILD, CHECKOUT, FOLDER, LOOP, OURS, PLAYS, Side, fresh_fold
 
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
-import authorities
-import story
-from openbao_cluster import Cluster
+from issuers import authorities
+from plays import story
+from vaults.openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

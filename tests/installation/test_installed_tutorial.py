@@ -4,7 +4,7 @@
 
 """The tutorial with nothing from the development environment: pip downloads Ansible and the libraries.
 
-``make tutorial`` runs these tests after ``make dist``. ``tests/integration/test_tutorial.py`` needs no package index,
+``make tutorial`` runs these tests after ``make dist``. ``test_tutorial.py`` needs no package index,
 and therefore cannot notice a dependency that the wheel does not declare.
 """
 
@@ -19,8 +19,8 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-import tutorial
-from page_shell import Shell
+from manual import tutorial
+from manual.page_shell import Shell
 
 #: The variables with which pip reaches its index.
 _PIP_VARIABLE = re.compile(r"PIP_.*|SSL_CERT_.*|REQUESTS_CA_BUNDLE|(HTTPS?|NO)_PROXY|XDG_CONFIG_HOME", re.IGNORECASE)

@@ -19,10 +19,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-import luks_images
 import pytest
-import story
-from local_play import CHECKOUT, Controller
+from luks import luks_images
+from plays import story
+from plays.local_play import CHECKOUT, Controller
 
 BUILD = CHECKOUT / ".build/systemd"
 TREE = BUILD / "tree"

@@ -16,15 +16,15 @@ import subprocess
 import sys
 from functools import partial
 
-import killing
-import other_openssl
 import pytest
-import story
 import tomllib
 import yaml
 from click.testing import CliRunner
-from local_play import CHECKOUT
+from faults import killing
+from harness import other_openssl
 from packaging.requirements import Requirement
+from plays import story
+from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files

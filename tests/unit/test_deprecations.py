@@ -13,8 +13,8 @@ import warnings
 from pathlib import Path
 
 import pytest
-from deprecations_plugin import is_caused_by_checkout
-from local_play import CHECKOUT, task
+from harness.deprecations_plugin import is_caused_by_checkout
+from plays.local_play import CHECKOUT, task
 
 _OURS = CHECKOUT / "plugins/callback/job_statistics.py"
 _LINKED = CHECKOUT / ".build/collections/ansible_collections/keyops/lifecycle/plugins/callback/job_statistics.py"

@@ -11,8 +11,8 @@ import subprocess
 from base64 import b64decode
 from dataclasses import replace
 
-import other_openssl
 import pytest
+from harness import other_openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     HalvesDiffer,

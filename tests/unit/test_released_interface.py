@@ -15,7 +15,7 @@ from pathlib import Path
 
 import click
 import pytest
-from interface import describe, describe_command
+from harness.interface import describe, describe_command
 
 CHECKOUT = Path(__file__).parents[2]
 #: What differs from a03f6f0 by intent: a play gets what it got, or what it should have got.

@@ -14,7 +14,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused, FrozenRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times

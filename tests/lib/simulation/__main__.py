@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
-import soak
+from harness import soak
 
 from simulation import checks, history
 from simulation.history import Result

@@ -10,9 +10,9 @@ import shutil
 from pathlib import Path
 from unittest import mock
 
-import story
 from click.testing import CliRunner
 from cryptography.hazmat.primitives import serialization
+from plays import story
 
 from keyops_agent import cli, dialogue
 from simulation import letters, pki

@@ -9,7 +9,7 @@ from __future__ import annotations
 import zlib
 from pathlib import Path
 
-import luks_images
+from luks import luks_images
 
 
 class Volume:

@@ -3,8 +3,9 @@
 
 """Append a play's deprecation warnings to the file that ``KEYOPS_DEPRECATIONS`` names, whoever captures its output.
 
-tests/tools/with-env loads this callback. tests/tools/stage and tests/lib/deprecations_plugin.py set the variable, and
-fail if the file is not empty. Plays of tests use only ansible.builtin and this collection, so the cause is ours.
+tests/tools/with-env loads this callback. tests/tools/stage and tests/lib/harness/deprecations_plugin.py set the
+variable, and fail if the file is not empty. Plays of tests use only ansible.builtin and this collection, so the cause
+is ours.
 """
 
 from __future__ import annotations

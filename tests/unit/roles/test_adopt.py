@@ -10,8 +10,8 @@ import json
 import sys
 from pathlib import Path
 
-import existing_keys
 from cryptography import x509
+from key_files import existing_keys
 
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
 

@@ -8,7 +8,7 @@ import json
 import subprocess
 import sys
 
-import luks_images
+from luks import luks_images
 
 
 def test_the_scan_does_not_evaluate_a_passphrase(tmp_path):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import existing_keys
+from key_files import existing_keys
 
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_adopt import write_inventory
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run

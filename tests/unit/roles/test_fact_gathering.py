@@ -4,7 +4,7 @@
 
 """No play or task of the collection gathers the environment (it is in the subset ``min``): a fact cache would keep it.
 
-A real run with a cache is in tests/integration/test_fact_cache.py.
+A real run with a cache is in tests/integration/plays/test_fact_cache.py.
 """
 
 from __future__ import annotations

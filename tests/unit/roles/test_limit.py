@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-import story
 import yaml
+from plays import story
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 WITHOUT_LIMIT = "Run the playbook without --limit"

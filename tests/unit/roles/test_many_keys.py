@@ -13,7 +13,7 @@ import pytest
 import yaml
 from ansible.plugins.filter import core, mathstuff
 from ansible.plugins.test import core as tests
-from counted_calls import count_calls
+from harness.counted_calls import count_calls
 from jinja2.nativetypes import NativeEnvironment
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from job_place import ScheduledJob
+from rotation.job_place import ScheduledJob
 
 RUNNER = Path(__file__).parents[3] / "roles/schedule/files/keyops_job"
 

@@ -10,8 +10,8 @@ import json
 from pathlib import Path
 
 import pytest
-from job_place import ScheduledJob
 from prometheus_client.parser import text_string_to_metric_families
+from rotation.job_place import ScheduledJob
 
 SOON, LATER = 1_800_000_000, 1_900_000_000
 

@@ -4,7 +4,7 @@
 
 """The runner of scheduled jobs with a program of the test in ansible-playbook's place: what it makes of bad numbers.
 
-Whole runs are in tests/integration/test_schedule.py.
+Whole runs are in tests/integration/plays/test_schedule.py.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from job_place import GOOD_STATISTICS, RUNNER, ScheduledJob
+from rotation.job_place import GOOD_STATISTICS, RUNNER, ScheduledJob
 
 NO_STATISTICS, NOT_WRITTEN, UNUSABLE = 70, 74, 78
 DIGEST = "0" * 64

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """A job's secret ID: killed at every answer of the server, limited, refused. A real server renews one in
-tests/integration/test_openbao_privileges.py."""
+tests/integration/openbao/test_openbao_privileges.py."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
-from job_place import ScheduledJob
+from rotation.job_place import ScheduledJob
 
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import (
     Request,

@@ -11,8 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import story
-from outside import inspect_vault
+from faults.outside import inspect_vault
+from plays import story
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 

@@ -5,7 +5,7 @@
 """A simulated world for tests that run the playbooks themselves."""
 
 import pytest
-from disk_site import DiskSite
+from luks.disk_site import DiskSite
 from simulation import history, runner
 from simulation.clock import Clock
 from simulation.player import playbooks

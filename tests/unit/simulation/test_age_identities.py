@@ -14,9 +14,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import converted_keys
 import pytest
 import yaml
+from key_files import converted_keys
 from simulation import drill
 from simulation.faults import Fault
 from simulation.player import playbooks

@@ -9,7 +9,7 @@ from unittest import mock
 
 import pytest
 from cryptography import x509
-from declared_ca import declare_root_ca
+from issuers.declared_ca import declare_root_ca
 from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run

@@ -9,9 +9,9 @@ import os
 from pathlib import Path
 from unittest import mock
 
-from cbom_reader import Cbom
-from declared_ca import declare_root_ca
-from ordinary_user import drop_unreadable_ssh_findings
+from auditing.cbom_reader import Cbom
+from harness.ordinary_user import drop_unreadable_ssh_findings
+from issuers.declared_ca import declare_root_ca
 from simulation.hosts import set_algorithm
 from simulation.player import playbooks
 from simulation.player.runs import Run

@@ -6,9 +6,9 @@
 
 import shutil
 
-import luks_images
 import pytest
-from cbom_reader import Cbom
+from auditing.cbom_reader import Cbom
+from luks import luks_images
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import crypttab, headers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts

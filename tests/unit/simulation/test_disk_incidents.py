@@ -7,7 +7,7 @@
 import contextlib
 import shutil
 
-import luks_images
+from luks import luks_images
 from simulation.player import modules
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull

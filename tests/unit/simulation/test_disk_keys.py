@@ -13,9 +13,9 @@ import shutil
 from dataclasses import replace
 from unittest import mock
 
-import luks_images
 import pytest
-from luks_images import FAST, PASSPHRASE, cryptsetup
+from luks import luks_images
+from luks.luks_images import FAST, PASSPHRASE, cryptsetup
 from simulation import history
 from simulation.faults import Fault
 from simulation.player import playbooks

@@ -6,8 +6,8 @@
 
 import re
 
-import archived_disks
 import click
+from luks import archived_disks
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents

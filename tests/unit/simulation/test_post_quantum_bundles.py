@@ -5,7 +5,7 @@
 """The playbooks keep ML-DSA and ML-KEM keys in files that also hold their certificates."""
 
 import pytest
-from post_quantum_files import compute_key_id, create_ca, create_certified_key, openssl
+from key_files.post_quantum_files import compute_key_id, create_ca, create_certified_key, openssl
 from simulation.player import playbooks
 from simulation.player.runs import Run
 

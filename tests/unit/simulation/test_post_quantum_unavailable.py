@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from post_quantum_files import compute_key_id, openssl
+from key_files.post_quantum_files import compute_key_id, openssl
 from simulation import hosts
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run

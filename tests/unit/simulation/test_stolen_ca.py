@@ -9,8 +9,8 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from declared_ca import declare_root_ca, sign_root_certificate
-from post_quantum_files import compute_key_id, openssl
+from issuers.declared_ca import declare_root_ca, sign_root_certificate
+from key_files.post_quantum_files import compute_key_id, openssl
 from simulation.player import playbooks
 from simulation.player.runs import Run
 

@@ -11,15 +11,15 @@ import subprocess
 import sys
 from pathlib import Path
 
-import prerequisites
 import pytest
+from harness import prerequisites
 
 TOOLS = prerequisites.CHECKOUT / "tests/tools"
 NO_ZSTD = "Requires zstd. Remedy: apt-get install zstd"
 STRICT = [{"CI": "true"}, {"KEYOPS_TEST_ALL": "true"}]
 TESTS = """
 import subprocess
-import prerequisites
+from harness import prerequisites
 import pytest
 
 @pytest.fixture(scope="module")
@@ -72,7 +72,7 @@ class Machine:
 
     def list_failing_tests(self, **variables):
         (self.directory / "test_it.py").write_text(TESTS)
-        result = self.python("-m", "pytest", "-p", "prerequisites_plugin", "--tb=no", "test_it.py", **variables)
+        result = self.python("-m", "pytest", "-p", "harness.prerequisites_plugin", "--tb=no", "test_it.py", **variables)
         assert " 1 passed" in result.stdout, result.stdout + result.stderr
         return set(re.findall(r"^(?:FAILED|ERROR) test_it.py::(\w+)", result.stdout, re.MULTILINE))
 

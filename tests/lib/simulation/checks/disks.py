@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import luks_images
+from luks import luks_images
 
 from simulation import drill
 from simulation.checks.transition import Transition, require

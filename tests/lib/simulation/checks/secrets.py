@@ -10,8 +10,8 @@ import base64
 import functools
 from collections.abc import Iterator
 
-import luks_images
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from luks import luks_images
 
 from simulation import letters, services
 from simulation.checks.transition import Transition, require

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-import luks_images
+from luks import luks_images
 
 from simulation.player.runs import Run
 from simulation.remedies.registry import action

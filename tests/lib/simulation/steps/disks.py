@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shutil
 
-import luks_images
+from luks import luks_images
 
 from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable

@@ -9,8 +9,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import story
-from local_play import Controller
+from plays import story
+from plays.local_play import Controller
 
 SECRET = "not-for-the-output"
 LOGINS = {

@@ -13,12 +13,12 @@ import math
 import subprocess
 from pathlib import Path
 
-import other_openssl
 import pytest
 from asn1crypto import core, csr, parser, pem, x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
-from outside import build_openssl_environment
+from faults.outside import build_openssl_environment
+from harness import other_openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
 

@@ -13,10 +13,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-import post_quantum_support
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import dsa, ec, rsa
+from harness import post_quantum_support
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (

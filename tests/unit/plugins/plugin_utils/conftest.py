@@ -7,7 +7,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 
 @pytest.fixture(scope="session")

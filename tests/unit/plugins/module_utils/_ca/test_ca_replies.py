@@ -11,10 +11,10 @@ import itertools
 import ssl
 from pathlib import Path
 
-import authorities
 import pytest
-from authorities import CaFiles, authority
-from story import openssl
+from issuers import authorities
+from issuers.authorities import CaFiles, authority
+from plays.story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError

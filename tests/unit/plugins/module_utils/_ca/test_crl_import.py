@@ -11,11 +11,11 @@ import os
 import re
 from pathlib import Path
 
-import authorities
 import pytest
-import story
-from authorities import CaFiles, authority, verify_with_openssl
-from story import openssl
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, verify_with_openssl
+from plays import story
+from plays.story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused

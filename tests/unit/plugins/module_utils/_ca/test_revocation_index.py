@@ -12,9 +12,9 @@ import time
 from collections import Counter
 from pathlib import Path
 
-import authorities
 import pytest
-from authorities import CaFiles, authority
+from issuers import authorities
+from issuers.authorities import CaFiles, authority
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import revocation_index
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records

@@ -16,13 +16,11 @@ from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
-import encrypted_mail
-import leaver_archive
-import mail_forms
 import pytest
-import soak
-from encrypted_mail import Person
-from mail_forms import MailGenerator, SampleMail
+from encrypted_data import encrypted_mail, leaver_archive, mail_forms
+from encrypted_data.encrypted_mail import Person
+from encrypted_data.mail_forms import MailGenerator, SampleMail
+from harness import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask

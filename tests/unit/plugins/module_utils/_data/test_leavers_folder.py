@@ -15,10 +15,10 @@ import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
-import encrypted_mail
 import pytest
-import soak
-from encrypted_mail import Person
+from encrypted_data import encrypted_mail
+from encrypted_data.encrypted_mail import Person
+from harness import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives, encryption_markers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported

@@ -10,12 +10,11 @@ import contextlib
 import random
 from pathlib import Path
 
-import encrypted_mail
-import outlook_file
 import pytest
-import soak
-from encrypted_mail import Person
-from outlook_file import Mail
+from encrypted_data import encrypted_mail, outlook_file
+from encrypted_data.encrypted_mail import Person
+from encrypted_data.outlook_file import Mail
+from harness import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import extracted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files

@@ -9,10 +9,9 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-import encrypted_mail
-import mail_forms
 import pytest
-from encrypted_mail import Person
+from encrypted_data import encrypted_mail, mail_forms
+from encrypted_data.encrypted_mail import Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery

@@ -20,10 +20,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import efs_image
-import encrypted_mail
 import pytest
-from encrypted_mail import ENTITY, Person
+from encrypted_data import efs_image, encrypted_mail
+from encrypted_data.encrypted_mail import ENTITY, Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as done

@@ -10,17 +10,13 @@ import base64
 import json
 import os
 import resource
-import sys
 import threading
 import time
 from pathlib import Path
 
 import pytest
 from asn1crypto import pem, x509
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[5] / "lib"))
-
-import discovering
+from auditing import discovering
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import file_contents, search

@@ -11,15 +11,11 @@ import hashlib
 import json
 import os
 import struct
-import sys
 from pathlib import Path
 
 import pytest
 from asn1crypto import pem
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[5] / "lib"))
-
-import discovering
+from auditing import discovering
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import authorized_keys
 

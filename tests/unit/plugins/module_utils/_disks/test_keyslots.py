@@ -4,8 +4,8 @@
 
 """The host's own safeguards for disk keys, whatever the controller sends."""
 
-import luks_images
 import pytest
+from luks import luks_images
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import (
     cryptsetup,

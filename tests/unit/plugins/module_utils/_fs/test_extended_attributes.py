@@ -12,8 +12,8 @@ import stat
 import struct
 from pathlib import Path
 
-import file_acl
 import pytest
+from key_files import file_acl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files

@@ -12,8 +12,8 @@ import signal
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-import killing
 import pytest
+from faults import killing
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories

@@ -12,8 +12,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import made_keys
 import pytest
+from key_files import made_keys
 
 PASSPHRASE = "corréct horse"
 

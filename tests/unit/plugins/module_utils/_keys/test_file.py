@@ -11,7 +11,7 @@ import hashlib
 import random
 
 import pytest
-import soak
+from harness import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, file, identity, pkcs8

@@ -12,7 +12,7 @@ import re
 import subprocess
 
 import pytest
-from saved_text import FORMS
+from key_files.saved_text import FORMS
 
 from ansible_collections.keyops.lifecycle.plugins.filter.agent_ids import agent_ids
 from ansible_collections.keyops.lifecycle.plugins.filter.key_id import key_id

@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import soak
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding
+from harness import soak
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

@@ -13,10 +13,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import made_keys
 import pytest
 from asn1crypto import pem, x509
 from cryptography.hazmat.primitives import serialization
+from key_files import made_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey

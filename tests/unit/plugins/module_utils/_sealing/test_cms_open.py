@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import soak
 from cryptography.hazmat.primitives.asymmetric import ec, padding
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.keywrap import aes_key_wrap
+from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

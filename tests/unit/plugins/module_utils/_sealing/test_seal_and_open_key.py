@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import soak
+from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

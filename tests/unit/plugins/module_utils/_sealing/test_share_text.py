@@ -10,7 +10,7 @@ import hashlib
 from dataclasses import replace
 
 import pytest
-import soak
+from harness import soak
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

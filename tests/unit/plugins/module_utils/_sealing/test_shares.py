@@ -14,7 +14,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import soak
+from harness import soak
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

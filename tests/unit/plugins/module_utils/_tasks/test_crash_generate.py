@@ -12,7 +12,7 @@ import os
 import stat
 
 import pytest
-from killing import die_after
+from faults.killing import die_after
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 

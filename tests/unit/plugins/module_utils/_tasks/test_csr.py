@@ -9,9 +9,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-import file_acl
-import made_keys
 import pytest
+from key_files import file_acl, made_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask

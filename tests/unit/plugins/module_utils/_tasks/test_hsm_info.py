@@ -11,7 +11,7 @@ import hashlib
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
-import tokens
+from hsm import tokens
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library
 

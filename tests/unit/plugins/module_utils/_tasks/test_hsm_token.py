@@ -10,7 +10,7 @@ import secrets
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import tokens
+from hsm import tokens
 
 DEFAULTS = {
     **dict.fromkeys(("pin", "so_pin", "old_pin", "old_so_pin", "destroy_objects")),

@@ -10,7 +10,7 @@ import hashlib
 import subprocess
 
 import pytest
-import tokens
+from hsm import tokens
 
 _MAKE = """
 import json, sys

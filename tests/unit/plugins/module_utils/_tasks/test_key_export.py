@@ -16,7 +16,7 @@ import subprocess
 from types import SimpleNamespace
 
 import pytest
-from exporting import PASSWORD, Host, decrypt_password, openssl, read_pkcs12
+from key_files.exporting import PASSWORD, Host, decrypt_password, openssl, read_pkcs12
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _exports
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (

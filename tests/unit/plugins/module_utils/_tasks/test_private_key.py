@@ -13,9 +13,9 @@ import ssl
 import stat
 import subprocess
 
-import file_acl
 import pytest
-from mixed_halves import replace_private_numbers
+from key_files import file_acl
+from key_files.mixed_halves import replace_private_numbers
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

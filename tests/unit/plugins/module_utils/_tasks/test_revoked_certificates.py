@@ -14,11 +14,11 @@ import ssl
 import subprocess
 from pathlib import Path
 
-import authorities
-import other_openssl
 import pytest
-import story
-from authorities import CaFiles, authority, verify_with_openssl
+from harness import other_openssl
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, verify_with_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

@@ -12,11 +12,11 @@ import subprocess
 import time
 from pathlib import Path
 
-import authorities
 import pytest
-import story
-from authorities import CaFiles, authority, verify_with_certtool, verify_with_openssl
 from cryptography import x509
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, verify_with_certtool, verify_with_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times

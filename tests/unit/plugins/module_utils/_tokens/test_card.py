@@ -14,9 +14,9 @@ import json
 import subprocess
 
 import pytest
-import tokens
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding
+from hsm import tokens
 
 _USE = """
 import base64, json, sys

@@ -10,9 +10,9 @@ import contextlib
 import hashlib
 
 import pytest
-import soak
 from asn1crypto import keys as asn1keys
 from asn1crypto import pem
+from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

@@ -15,9 +15,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-import converted_keys
-import post_quantum_support
 import pytest
+from harness import post_quantum_support
+from key_files import converted_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file

@@ -11,10 +11,10 @@ import hashlib
 import os
 from pathlib import Path
 
-import converted_keys
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from key_files import converted_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh

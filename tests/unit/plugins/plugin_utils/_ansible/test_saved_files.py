@@ -12,9 +12,9 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-import story
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from saved_text import FORMS
+from key_files.saved_text import FORMS
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask

@@ -12,11 +12,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-import local_play
 import pytest
-import story
 import yaml
 from ansible.errors import AnsibleFilterError
+from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError

@@ -14,7 +14,7 @@ from dataclasses import replace
 from unittest import mock
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DestroyedRefused,

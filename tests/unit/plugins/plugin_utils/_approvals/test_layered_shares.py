@@ -11,9 +11,9 @@ from datetime import datetime, timezone
 from types import SimpleNamespace
 
 import pytest
-import story
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import mlkem
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,

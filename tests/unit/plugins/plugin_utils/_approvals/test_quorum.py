@@ -10,8 +10,8 @@ import contextlib
 import inspect
 from dataclasses import replace
 
-import company
 import pytest
+from agents import company
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ApprovalMismatch, QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

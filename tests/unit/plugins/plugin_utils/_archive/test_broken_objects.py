@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-import broken_objects
 import pytest
-import story
+from faults import broken_objects
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record

@@ -9,10 +9,10 @@ from __future__ import annotations
 import datetime
 
 import pytest
-import story
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record

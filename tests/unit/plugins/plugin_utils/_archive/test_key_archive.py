@@ -9,8 +9,8 @@ from __future__ import annotations
 import sqlite3
 
 import pytest
-import story
-from mixed_halves import replace_private_numbers
+from key_files.mixed_halves import replace_private_numbers
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,

@@ -11,11 +11,11 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-import old_archive
 import pytest
-import story
 from cryptography import x509
-from old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
+from key_files import old_archive
+from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (

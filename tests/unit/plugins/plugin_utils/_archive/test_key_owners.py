@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.requests_by_owner import requests_by_owner
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError

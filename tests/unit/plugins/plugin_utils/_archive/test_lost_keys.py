@@ -10,7 +10,7 @@ import shlex
 from dataclasses import replace
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

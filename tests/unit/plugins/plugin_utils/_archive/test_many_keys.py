@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-import story
-from counted_calls import count_calls
+from harness.counted_calls import count_calls
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 

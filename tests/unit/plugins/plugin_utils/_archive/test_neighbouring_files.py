@@ -9,7 +9,7 @@ import json
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations

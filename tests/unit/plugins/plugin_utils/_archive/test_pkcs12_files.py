@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
     export_profiles,

@@ -10,9 +10,9 @@ import shutil
 from pathlib import Path
 
 import pytest
-import removal_site
-import story
-from removal_site import Site
+from plays import story
+from rotation import removal_site
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 

@@ -10,10 +10,10 @@ import datetime
 from dataclasses import replace
 
 import pytest
-import story
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DestroyedRefused,

@@ -9,7 +9,7 @@ import shutil
 from collections.abc import Iterator
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_holders, location_notes

@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-import lost_quorum
-import old_archive
 import pytest
+from agents import lost_quorum
+from agents.lost_quorum import Firm, Officer, join_lines
 from cryptography.hazmat.primitives import serialization
-from lost_quorum import Firm, Officer, join_lines
-from old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
+from key_files import old_archive
+from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, spoken_code

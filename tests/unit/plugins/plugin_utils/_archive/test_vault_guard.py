@@ -12,7 +12,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from removal_site import Site
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

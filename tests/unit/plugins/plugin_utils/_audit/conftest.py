@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import gathered_facts as made
 import pytest
-import story
+from auditing import gathered_facts as made
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import datetime
 
-import gathered_facts as made
 import pytest
+from auditing import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import accepted_findings

@@ -9,10 +9,10 @@ from __future__ import annotations
 import ssl
 from dataclasses import replace
 
-import gathered_facts as made
 import pytest
-import story
+from auditing import gathered_facts as made
 from cryptography.hazmat.primitives.asymmetric import ed25519
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

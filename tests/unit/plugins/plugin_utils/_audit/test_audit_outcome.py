@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-import gathered_facts as made
+from auditing import gathered_facts as made
 
 
 def test_repairs_only_narrow_modes_and_name_owners(audit):

@@ -7,10 +7,10 @@
 import json
 import re
 
-import gathered_facts as made
 import pytest
-import report_data
-from cbom_reader import Cbom, list_locations
+from auditing import gathered_facts as made
+from auditing import report_data
+from auditing.cbom_reader import Cbom, list_locations
 
 from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import audit_report
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk

@@ -4,8 +4,8 @@
 
 """The audit accepts the declared copies of a decryption key, and no other copies."""
 
-import gathered_facts as made
 import pytest
+from auditing import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import list_findings
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import datetime
 
-import discovering
-import existing_keys
 import pytest
-from existing_keys import RSA, TLS
+from auditing import discovering
+from key_files import existing_keys
+from key_files.existing_keys import RSA, TLS
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 

@@ -10,9 +10,9 @@ import copy
 import json
 import random
 
-import gathered_facts as made
 import pytest
-import soak
+from auditing import gathered_facts as made
+from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

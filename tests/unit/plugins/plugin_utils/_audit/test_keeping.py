@@ -11,8 +11,8 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 
-import gathered_facts as made
 import pytest
+from auditing import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.plugins.action.fleet_audit import ActionModule
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError

@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-import gathered_facts as made
 import pytest
+from auditing import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import archive, list_findings
 

@@ -8,11 +8,11 @@ import hashlib
 import json
 import subprocess
 
-import discovering
-import other_openssl
 import pytest
-import story
-from cbom_reader import Cbom
+from auditing import discovering
+from auditing.cbom_reader import Cbom
+from harness import other_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum

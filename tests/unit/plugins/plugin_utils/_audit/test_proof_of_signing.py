@@ -11,12 +11,12 @@ import hashlib
 import random
 import subprocess
 
-import gathered_facts as made
 import pytest
-from counted_calls import count_calls
+from auditing import gathered_facts as made
 from cryptography import x509
 from cryptography.exceptions import InternalError
 from cryptography.hazmat.primitives import hashes, serialization
+from harness.counted_calls import count_calls
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature

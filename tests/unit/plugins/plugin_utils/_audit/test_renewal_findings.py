@@ -8,9 +8,9 @@ from __future__ import annotations
 import datetime
 import ssl
 
-import gathered_facts as made
 import pytest
-import story
+from auditing import gathered_facts as made
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError

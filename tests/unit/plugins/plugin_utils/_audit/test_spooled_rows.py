@@ -10,8 +10,8 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
-import gathered_facts as made
 import pytest
+from auditing import gathered_facts as made
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask

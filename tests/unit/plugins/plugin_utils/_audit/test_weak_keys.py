@@ -13,9 +13,9 @@ from pathlib import Path
 
 import badkeys.allkeys.block
 import badkeys.utils
-import gathered_facts as made
 import gmpy2
 import pytest
+from auditing import gathered_facts as made
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 

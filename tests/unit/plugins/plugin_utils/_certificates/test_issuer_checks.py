@@ -11,10 +11,10 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
-import authorities
 import pytest
-import story
-from authorities import CaFiles, authority, verify_with_openssl
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, verify_with_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import ClassVar
 
 import pytest
-import story
-from authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
-from outside import key_id
-from renewing import Roles
-from scripted_acme import run_module
+from faults.outside import key_id
+from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
+from issuers.scripted_acme import run_module
+from plays import story
+from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers, revocation_outcomes

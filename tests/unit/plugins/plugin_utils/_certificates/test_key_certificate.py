@@ -14,11 +14,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-import authorities
 import pytest
-import story
-from authorities import CaFiles, authority, signed_by_openssl
-from outside import inspect_vault
+from faults.outside import inspect_vault
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, signed_by_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,

@@ -8,8 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import story
-from authorities import authority
+from issuers.authorities import authority
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,

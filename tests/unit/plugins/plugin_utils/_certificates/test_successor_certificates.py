@@ -12,8 +12,8 @@ import textwrap
 from pathlib import Path
 
 import pytest
-import rotating
-import story
+from plays import story
+from rotation import rotating
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 

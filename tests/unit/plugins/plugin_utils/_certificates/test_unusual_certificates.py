@@ -10,15 +10,15 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
-import authorities
 import pytest
-import story
-from authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from renewing import Roles
-from scripted_acme import run_module
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
+from issuers.scripted_acme import run_module
+from plays import story
+from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains

@@ -13,7 +13,7 @@ import os
 import shutil
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DigestMismatch,

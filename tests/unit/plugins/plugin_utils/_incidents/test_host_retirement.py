@@ -9,11 +9,11 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-import post
 import pytest
-import removal_site
-import story
-from removal_site import Site
+from agents import post
+from plays import story
+from rotation import removal_site
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     HostError,

@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from removal_site import Site
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans

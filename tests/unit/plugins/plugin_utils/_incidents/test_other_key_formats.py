@@ -12,15 +12,15 @@ import struct
 import subprocess
 from pathlib import Path
 
-import converted_keys
-import discovering
 import pytest
-import story
 import yaml
 from asn1crypto import core, parser, pem
+from auditing import discovering
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa, x25519
-from removal_site import Site
+from key_files import converted_keys
+from plays import story
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import file_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable

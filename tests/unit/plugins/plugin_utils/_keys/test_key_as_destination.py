@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import authorities
 import pytest
-import removal_site
-from removal_site import Site
+from issuers import authorities
+from rotation import removal_site
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 

@@ -12,7 +12,7 @@ import json
 import os
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import export_profiles

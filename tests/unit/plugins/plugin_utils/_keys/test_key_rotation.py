@@ -12,9 +12,9 @@ import json
 from pathlib import Path
 
 import pytest
-import story
-from outside import inspect_vault, key_id
-from rotating import RotationHost, create_ca
+from faults.outside import inspect_vault, key_id
+from plays import story
+from rotation.rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,

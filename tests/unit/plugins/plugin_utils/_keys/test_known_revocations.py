@@ -5,8 +5,8 @@
 """A certificate counts as revoked if its CA's records say so. The simulation's regressions test the vault."""
 
 import pytest
-from authorities import authority, create_csr, signed_by_openssl
-from story import openssl
+from issuers.authorities import authority, create_csr, signed_by_openssl
+from plays.story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError

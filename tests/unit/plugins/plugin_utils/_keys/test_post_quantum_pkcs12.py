@@ -10,10 +10,9 @@ import dataclasses
 import sys
 from pathlib import Path
 
-import old_archive
 import pytest
-import story
-from post_quantum_files import (
+from key_files import old_archive
+from key_files.post_quantum_files import (
     CertifiedKey,
     compute_key_id,
     create_ca,
@@ -21,6 +20,7 @@ from post_quantum_files import (
     create_layered_scene,
     openssl,
 )
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import export_profiles, pkcs12_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

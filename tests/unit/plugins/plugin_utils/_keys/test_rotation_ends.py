@@ -11,11 +11,11 @@ import os
 import stat
 from pathlib import Path
 
-import file_acl
 import pytest
-import story
-from outside import inspect_vault, key_id
-from rotating import RotationHost, create_ca
+from faults.outside import inspect_vault, key_id
+from key_files import file_acl
+from plays import story
+from rotation.rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,

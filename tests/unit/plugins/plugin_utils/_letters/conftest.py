@@ -4,9 +4,9 @@
 
 from __future__ import annotations
 
-import company
 import pytest
-from post import Post
+from agents import company
+from agents.post import Post
 
 
 @pytest.fixture(scope="session")

@@ -9,8 +9,8 @@ from __future__ import annotations
 import shutil
 
 import pytest
-import story
-from authorities import authority, signed_by_openssl
+from issuers.authorities import authority, signed_by_openssl
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

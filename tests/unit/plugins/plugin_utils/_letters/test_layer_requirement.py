@@ -12,13 +12,13 @@ import shutil
 from types import SimpleNamespace
 from unittest import mock
 
-import company
 import pytest
-import story
+from agents import company
+from agents.post import Post
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import mlkem
-from post import Post
-from renewing import Roles
+from plays import story
+from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from post import code_of
+from agents.post import code_of
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record

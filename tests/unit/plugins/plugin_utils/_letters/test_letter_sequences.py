@@ -16,12 +16,12 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-import company
-import soak
+from agents import company
+from agents.post import Post
+from harness import soak
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
-from post import Post
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 

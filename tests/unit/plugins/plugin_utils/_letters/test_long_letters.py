@@ -18,11 +18,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-import company
 import pytest
+from agents import company
+from agents.post import Post
 from click.testing import CliRunner
-from local_play import CHECKOUT
-from post import Post
+from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from keyops_agent import cli, listings

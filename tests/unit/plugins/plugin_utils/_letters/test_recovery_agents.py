@@ -10,10 +10,10 @@ import datetime
 import shutil
 from pathlib import Path
 
-import company
 import pytest
-import story
-from post import Post
+from agents import company
+from agents.post import Post
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times

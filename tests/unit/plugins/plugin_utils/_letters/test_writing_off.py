@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import shutil
 
-import lost_quorum
 import pytest
-from lost_quorum import Firm, Officer, join_lines, list_commands
+from agents import lost_quorum
+from agents.lost_quorum import Firm, Officer, join_lines, list_commands
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

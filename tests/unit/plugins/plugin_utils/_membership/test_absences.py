@@ -9,10 +9,10 @@ from __future__ import annotations
 import datetime
 from pathlib import Path
 
-import post
 import pytest
+from agents import post
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-from removal_site import Site, advance_clock
+from rotation.removal_site import Site, advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times

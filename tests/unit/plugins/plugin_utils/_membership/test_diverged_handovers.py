@@ -9,7 +9,7 @@ from __future__ import annotations
 import shutil
 
 import pytest
-from changing_office import Office
+from agents.changing_office import Office
 
 
 class Change:

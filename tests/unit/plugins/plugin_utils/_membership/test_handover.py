@@ -10,7 +10,7 @@ import shutil
 from dataclasses import replace
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-import lost_quorum
 import pytest
-import story
-from lost_quorum import Firm, Officer, join_lines
+from agents import lost_quorum
+from agents.lost_quorum import Firm, Officer, join_lines
+from plays import story
 
 
 @pytest.fixture(scope="module")

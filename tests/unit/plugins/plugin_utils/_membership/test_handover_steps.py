@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 import pytest
-import story
-from changing_office import Office, read_agent_id, recover
+from agents.changing_office import Office, read_agent_id, recover
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, ObjectNotFound, OptionError
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shutil
 
 import pytest
-from resharing_office import Office
+from agents.resharing_office import Office
 
 
 @pytest.fixture(name="office")

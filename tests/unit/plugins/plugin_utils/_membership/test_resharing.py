@@ -10,7 +10,7 @@ import shutil
 from functools import partial
 
 import pytest
-from resharing_office import Office
+from agents.resharing_office import Office
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,

@@ -10,9 +10,9 @@ import os
 from dataclasses import replace
 
 import pytest
-import story
+from agents.resharing_office import Office
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-from resharing_office import Office
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import new_shares

@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 import pytest
-from resharing_office import Office
+from agents.resharing_office import Office
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 

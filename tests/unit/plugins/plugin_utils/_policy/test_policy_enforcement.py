@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import jsonschema
 import pytest
-import soak
+from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

@@ -5,7 +5,7 @@
 """Each profile allows the ML-DSA and ML-KEM parameter sets that its source lists."""
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import POST_QUANTUM_TYPES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused

@@ -15,12 +15,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-import converted_keys
 import pytest
-import story
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from key_files import converted_keys
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ApprovalMismatch,

@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-import converted_keys
-import discovering
 import pytest
-import story
+from auditing import discovering
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
+from key_files import converted_keys
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, SigningRegisterRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

@@ -13,15 +13,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-import broken_objects
-import departed
-import efs_image
-import killing
-import outlook_file
 import pytest
-import story
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-from departed import Case
+from encrypted_data import departed, efs_image, outlook_file
+from encrypted_data.departed import Case
+from faults import broken_objects, killing
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory, sealed_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import single_outputs

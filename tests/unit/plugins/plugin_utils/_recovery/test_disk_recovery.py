@@ -9,10 +9,10 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-import archived_disks
 import pytest
-import story
-from archived_disks import UUID
+from luks import archived_disks
+from luks.archived_disks import UUID
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key

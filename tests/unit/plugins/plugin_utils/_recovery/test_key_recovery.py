@@ -12,8 +12,8 @@ from pathlib import Path
 
 import jinja2
 import pytest
-import story
 import yaml
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,

@@ -11,7 +11,7 @@ import ssl
 from pathlib import Path
 
 import pytest
-from post_quantum_files import CertifiedKey, create_ca, create_certified_key, create_layered_scene, openssl
+from key_files.post_quantum_files import CertifiedKey, create_ca, create_certified_key, create_layered_scene, openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import large_messages, messages, signers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor

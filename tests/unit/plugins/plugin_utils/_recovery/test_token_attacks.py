@@ -5,7 +5,7 @@
 """Attacks on the session keys of keys from tokens (docs/threat-model.md), each refused with its own error.
 
 The token's part is played here with cryptography, since the attackers have no token; agents, requests, vault and the
-recovering host are the product. Real tokens are in tests/integration/test_token_archive.py.
+recovering host are the product. Real tokens are in tests/integration/tokens/test_token_archive.py.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 import pytest
-import story
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding
 from cryptography.hazmat.primitives.ciphers import algorithms
 from cryptography.hazmat.primitives.cmac import CMAC
 from cryptography.hazmat.primitives.keywrap import aes_key_wrap_with_padding
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,

@@ -11,11 +11,11 @@ import os
 import shutil
 from pathlib import Path
 
-import discovering
-import existing_keys
 import pytest
 import yaml
-from existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
+from auditing import discovering
+from key_files import existing_keys
+from key_files.existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (

@@ -13,8 +13,8 @@ import re
 
 import jsonschema
 import pytest
-import report_data
 from ansible.errors import AnsibleFilterError
+from auditing import report_data
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import audit_report

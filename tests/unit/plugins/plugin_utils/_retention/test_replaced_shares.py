@@ -9,8 +9,8 @@ from __future__ import annotations
 import shutil
 
 import pytest
-import story
-from changing_office import Office, list_states, prove, recover
+from agents.changing_office import Office, list_states, prove, recover
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-import story
-from changing_office import Office, prove
+from agents.changing_office import Office, prove
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times

@@ -11,10 +11,10 @@ import os
 import shutil
 from dataclasses import replace
 
-import lost_quorum
 import pytest
-import story
-from lost_quorum import Firm, Officer, join_lines, list_commands
+from agents import lost_quorum
+from agents.lost_quorum import Firm, Officer, join_lines, list_commands
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,

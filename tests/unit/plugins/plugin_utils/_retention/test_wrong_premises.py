@@ -10,8 +10,8 @@ import json
 import shutil
 import sqlite3
 
-import company
 import pytest
+from agents import company
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,

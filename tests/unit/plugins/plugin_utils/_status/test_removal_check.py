@@ -10,9 +10,9 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-import post
 import pytest
-from removal_site import Site
+from agents import post
+from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options

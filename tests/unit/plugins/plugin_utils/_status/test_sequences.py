@@ -18,8 +18,8 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
-import company
-import soak
+from agents import company
+from harness import soak
 from hypothesis import HealthCheck, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (

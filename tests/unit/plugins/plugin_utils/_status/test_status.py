@@ -9,9 +9,9 @@ import datetime
 import shutil
 import sqlite3
 
-import company
 import pytest
-import story
+from agents import company
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,

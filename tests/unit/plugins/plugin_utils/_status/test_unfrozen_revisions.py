@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-import company
+from agents import company
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

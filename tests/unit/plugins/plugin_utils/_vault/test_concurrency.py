@@ -15,7 +15,7 @@ import subprocess
 import time
 
 import pytest
-import soak
+from harness import soak
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-import story
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths

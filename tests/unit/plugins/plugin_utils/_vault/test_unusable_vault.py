@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 import pytest
-import story
-from rotating import RotationHost, create_ca
+from plays import story
+from rotation.rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import ScriptedServer

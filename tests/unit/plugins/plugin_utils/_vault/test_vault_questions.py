@@ -10,8 +10,8 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-import rotating
-import story
+from plays import story
+from rotation import rotating
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""vault_settings: what it reaches, what it compares, what it shows. Real servers: tests/integration/test_openbao_*."""
+"""vault_settings: what it reaches, what it compares, what it shows. Real servers: tests/integration/openbao."""
 
 from __future__ import annotations
 

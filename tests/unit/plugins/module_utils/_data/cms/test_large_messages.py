@@ -11,9 +11,9 @@ import random
 from pathlib import Path
 from typing import Any
 
-import encrypted_mail
 import pytest
-from encrypted_mail import Person
+from encrypted_data import encrypted_mail
+from encrypted_data.encrypted_mail import Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output

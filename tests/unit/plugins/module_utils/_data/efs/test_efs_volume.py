@@ -19,12 +19,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO
 
-import efs_image
-import made_keys
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from efs_image import AGENT_USAGE, USER_USAGE, EfsFile, build_content
+from encrypted_data import efs_image
+from encrypted_data.efs_image import AGENT_USAGE, USER_USAGE, EfsFile, build_content
+from key_files import made_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import (

@@ -13,9 +13,9 @@ import struct
 import subprocess
 from pathlib import Path
 
-import encrypted_mail
 import pytest
-from encrypted_mail import Person
+from encrypted_data import encrypted_mail
+from encrypted_data.encrypted_mail import Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files

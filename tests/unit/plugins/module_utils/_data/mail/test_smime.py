@@ -16,9 +16,9 @@ import zlib
 from pathlib import Path
 from types import SimpleNamespace
 
-import encrypted_mail
 import pytest
-from encrypted_mail import ENTITY, Person
+from encrypted_data import encrypted_mail
+from encrypted_data.encrypted_mail import ENTITY, Person
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
     content_ciphers,

@@ -18,12 +18,12 @@ from types import SimpleNamespace
 
 import josepy
 import pytest
-import story
 from ansible.errors import AnsibleFilterError
-from authorities import authority, create_csr, signed_by_openssl
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
-from scripted_acme import Script, run_module, start_scripted_server
+from issuers.authorities import authority, create_csr, signed_by_openssl
+from issuers.scripted_acme import Script, run_module, start_scripted_server
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, KeyUnreadable, OptionError

@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The status reads the dates of a PKI engine's CA and CRL from a real server, and revocations reach that CRL."""
+
+import contextlib
+import datetime
+
+from cryptography import x509
+from issuers.pki_server import start_pki_server
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import VAULT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    engine_dates,
+    observed_keys,
+    pki_revocation,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+
+
+def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monkeypatch):
+    with start_pki_server(tmp_path / "pki") as server:
+        server.cluster.mount("keyops")
+        issued = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)
+        observed = observed_keys.ObservedKey(observed_keys.read_certificate(issued["certificate"]))
+        options, _warnings = validation.read(VAULT, {"vault": server.settings["vault"]})
+        vault = open_vault(options["vault"], False, False)
+        assert observed_keys.update(vault, "web1", lambda keys: keys.update({"/tls.key": observed})) == []
+        assert engine_dates.record_mounts(vault, ["pki", "elsewhere", "../sys"]) == []
+
+        (today,) = certificate_states.read_report(vault, ["web1"]).summary["cas"]
+        next_week = times.now() + datetime.timedelta(days=7)
+        monkeypatch.setattr(times, "now", lambda: next_week)
+        (later,) = certificate_states.read_report(vault, ["web1"]).summary["cas"]
+        vault.close()
+
+    root = x509.load_pem_x509_certificate(server.root.read_bytes())
+    assert (today["mount"], today["expires"]) == ("pki", times.format_time(root.not_valid_after_utc))
+    assert (today["crl_state"], later["crl_state"]) == ("valid", "expired")
+
+
+def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path):
+    with start_pki_server(tmp_path / "pki") as server:
+        server.write("pki/config/crl", auto_rebuild=True)
+        pem = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)["certificate"]
+        policy = (
+            'path "pki/revoke" {capabilities = ["update"]}\npath "auth/token/lookup-self" {capabilities = ["read"]}'
+        )
+
+        def revoke(token):
+            options, _warnings = validation.read(VAULT, {"vault": {**server.settings["vault"], "token": token}})
+            with contextlib.closing(Server(read_server_options(options["vault"], {}))) as client:
+                return pki_revocation.revoke(client, "pki", [pem], check_mode=False)
+
+        (warning,) = revoke(server.cluster.token("released-issuer", policy))["warnings"]
+        assert "bao read pki/crl/rotate" in warning
+        assert not server.is_revoked(pem)
+
+        assert not revoke(server.cluster.root_token).get("warnings")
+        assert server.is_revoked(pem)

@@ -1,0 +1,88 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The commands of docs/tutorial.md and of the README, installation included, in a new home directory."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+import sysconfig
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from manual import tutorial
+from manual.page_shell import Shell
+
+CHECKOUT = Path(__file__).resolve().parents[3]
+#: Built by ``make agent``. It has the build backend of the agent's wheel.
+AGENT_ENVIRONMENT = CHECKOUT / ".build/venv-agent"
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    clone = tmp_path_factory.mktemp("clone")
+    tutorial.create_clone(clone)
+    return clone
+
+
+@pytest.fixture
+def environment(tmp_path: Path) -> dict[str, str]:
+    """No collection, no agent command and no package index: pip finds Ansible and the libraries already installed."""
+    libraries, home = tmp_path / "libraries", tmp_path / "home"
+    libraries.mkdir()
+    home.mkdir()
+    (agent_packages,) = AGENT_ENVIRONMENT.glob("lib/*/site-packages")
+    for path in agent_packages.iterdir():
+        if not path.name.startswith("keyops"):
+            (libraries / path.name).symlink_to(path)
+    return {
+        "HOME": str(home),
+        "LANG": "C.UTF-8",
+        "NO_COLOR": "1",
+        "PATH": f"{Path(sys.executable).parent}:/usr/bin:/bin",
+        "PYTHONPATH": f"{sysconfig.get_path('purelib')}:{libraries}",
+        **{cache: os.environ[cache] for cache in ("PYTHONPYCACHEPREFIX", "ANSIBLE_CALLBACK_PLUGINS")},  # with-env
+        "PIP_NO_INDEX": "1",
+        "PIP_NO_BUILD_ISOLATION": "0",  # pip inverts this one: no isolation
+        "ANSIBLE_REMOTE_TMP": str(tmp_path / "remote"),  # its default ignores HOME
+    }
+
+
+def test_the_tutorial_from_the_built_files(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
+    dist = tmp_path / "dist"
+    with closing(Shell(clone, environment)) as shell:
+        shell.run(f"ansible-galaxy collection build --output-path {dist}")
+        shell.run(f"python3 -m hatchling build --target wheel --directory {dist}")
+        shell.run(f"cd {dist}")
+        tutorial.follow(shell, tutorial.read_steps())
+
+
+def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
+    """The host is this machine, with its files in a temporary directory. The scenario fleet runs ``prepare``."""
+    sections = tutorial.read_sections("README.md")
+    install, dummy_make = re.findall(r"```sh\n(.*?)```", sections["keyops.lifecycle"], re.DOTALL)
+    enrol, inventory, plays = re.findall(r"```\w+\n(.*?)```", sections["The first key"], re.DOTALL)
+    fleet, keys = tmp_path / "home/fleet", tmp_path / "keys"
+    host = {"ansible_connection": "local", "ansible_python_interpreter": "{{ ansible_playbook_python }}"}
+    with closing(Shell(clone, environment)) as shell:
+        shell.run(install)
+        shell.run(enrol)
+        (fleet / "inventory.yml").write_text(inventory.replace("/etc/keyops", str(keys)))
+        (fleet / "host_vars").mkdir()
+        (fleet / "host_vars/mail1.json").write_text(
+            json.dumps({**host, "ansible_become": False, "keyops_state_dir": str(tmp_path / "state")})
+        )
+        output = shell.run(plays.replace("lifecycle.prepare", "lifecycle.prepare --syntax-check"))
+    assert "1 recoverable" in output
+    assert {path.name for path in keys.iterdir()} >= {"mail.key", "mail.csr", "tls.key", "tls.csr"}
+
+
+def test_the_tutorial_and_the_guides_are_short() -> None:
+    pages = [CHECKOUT / "docs/tutorial.md", *CHECKOUT.glob("docs/how-to/*.md")]
+    assert len(pages) > 1
+    assert sum(len(page.read_text().split()) for page in pages) < 15_000

@@ -1,0 +1,142 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The same playbooks on SoftHSM and on a smart card, from the first key to its rotation (token_life/).
+
+Keys are made, certified, archived where they can be, lost with their token, approved, recovered into another token, and
+rotated. What is then on the tokens is told by pkcs11-tool, which also uses the keys; openssl judges the rest.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from hsm import cards, token_host
+from hsm.token_host import TokenHost
+from plays import story
+from plays.local_play import CHECKOUT
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+PLAYS = Path(__file__).parent / "token_life"
+
+
+@dataclass
+class Life:
+    """The folder of one life, and its tokens: the person's, the one that replaces it, and an agent's."""
+
+    folder: Path
+    first: TokenHost
+    second: TokenHost
+    anna: TokenHost
+    gives_out: bool
+
+    def play(self, token: TokenHost, *playbooks: str, **more: object) -> str:
+        """Run playbooks with this token on the station; returns what they print."""
+        own = {"library": token.store.library, "pin": token.pin, "gives_out": self.gives_out}
+        agent = {"pin_of_anna": self.anna.pin, "environment_of_anna": self.anna.store.environment}
+        variables = self.folder / "variables.json"
+        variables.write_text(json.dumps({"folder": str(self.folder), **own, **agent, **more}))
+        command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", PLAYS / "inventory.yml", *playbooks]
+        done = subprocess.run(
+            [*command, "-e", f"@{variables}"],
+            env={**os.environ, **token.store.environment},
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=600,
+        )
+        assert done.returncode == 0, done.stderr[-3000:] + done.stdout[-3000:]
+        return done.stdout
+
+
+@contextmanager
+def softhsm(folder: Path) -> Iterator[Life]:
+    hosts = [token_host.softhsm(folder / name, label) for name, label in TOKENS]
+    yield Life(folder, *hosts, gives_out=True)
+
+
+@contextmanager
+def myeid(folder: Path) -> Iterator[Life]:
+    with ExitStack() as stack:
+        stores = [stack.enter_context(cards.myeid(folder / name, label)) for name, label in TOKENS]
+        yield Life(folder, *(TokenHost(store, label, folder) for store, (_, label) in zip(stores, TOKENS)), False)
+
+
+TOKENS = (("first", "ops"), ("second", "ops"), ("own", "anna"))
+
+
+@pytest.mark.parametrize("kind", [softhsm, myeid])
+def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path) -> None:
+    for name in ("station", "receipts"):
+        (tmp_path / name).mkdir()
+    authority = [tmp_path / "ca.key", tmp_path / "ca.pem"]
+    made = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", "/CN=ca"]
+    story.openssl(*made, "-addext", "keyUsage=critical,keyCertSign", "-keyout", authority[0], "-out", authority[1])
+    with kind(tmp_path) as life:
+        life.play(life.first, str(PLAYS / "issue.yml"))
+        before = life.first.seen()
+        assert set(before) == {"mail", "sign", "agree"}
+        check_uses(life.first, tmp_path)
+        (receipt,) = (tmp_path / "receipts").iterdir()
+        assert "can be recovered" in receipt.read_text() and "nowhere else" in receipt.read_text()
+        assert ("not archived" in receipt.read_text()) == (not life.gives_out)
+
+        life.play(life.second, str(PLAYS / "replace.yml"))
+        recovered = life.second.seen()
+        assert set(recovered) == set(before)
+        kept = [label for label in before if recovered[label] == before[label]]
+        assert sorted(kept) == (["agree", "mail"] if life.gives_out else ["mail"])  # and never the one that signs
+        check_uses(life.second, tmp_path)
+
+        order = {"keyops_rotate_before": times.format_time(times.now())}
+        again = ["keyops.lifecycle.rotate", "keyops.lifecycle.issue_cards"]
+        life.play(life.second, *again, **order)
+        rotated = life.second.seen()
+        old = recovered["agree"]["Private"]
+        assert set(rotated) == {"mail", "sign", "agree", f"agree.{old[:16]}"}
+        assert rotated[f"agree.{old[:16]}"] == recovered["agree"] and rotated["mail"] == recovered["mail"]
+        assert all(rotated[label] != recovered[label] for label in ("sign", "agree"))
+        check_uses(life.second, tmp_path)
+
+        recap = [line for line in life.play(life.second, *again, **order).splitlines() if " ok=" in line]
+        assert recap and all(" changed=0 " in line for line in recap), recap
+        assert life.second.seen() == rotated
+
+
+def check_uses(token: TokenHost, folder: Path) -> None:
+    """pkcs11-tool decrypts and signs for the certificates of the station; the token has these, and no leftover."""
+    station, listed = folder / "station", token.tool("--list-objects", "--type", "cert").stdout
+    keys = token.seen()
+    for label in ("mail", "sign", "agree"):
+        certificate = station / f"{label}.pem"
+        story.openssl("verify", "-CAfile", folder / "ca.pem", certificate)
+        public = story.openssl("x509", "-in", certificate, "-noout", "-pubkey")
+        der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
+        assert story.openssl("dgst", "-sha256", "-r", stdin=der)[:40].decode() == keys[label]["Private"]
+        assert listed.count(keys[label]["Private"]) == 1
+    assert listed.count("Certificate Object") == len(keys)  # an old key that decrypts keeps its own
+    assert not (station / "mail.key").exists()
+
+    text, sealed, opened = station / "text", station / "sealed", station / "opened"
+    text.write_bytes(b"for Dora alone")
+    story.openssl("pkeyutl", "-encrypt", "-certin", "-inkey", station / "mail.pem", "-in", text, "-out", sealed)
+    files = ["--input-file", str(sealed), "--output-file", str(opened)]
+    token.tool("--decrypt", "-m", "RSA-PKCS", "--id", keys["mail"]["Private"], *files)
+    assert opened.read_bytes() == text.read_bytes()
+
+    digest, signature, public_key = station / "digest", station / "signature", station / "sign.pub"
+    digest.write_bytes(hashlib.sha256(text.read_bytes()).digest())
+    files = ["--input-file", str(digest), "--output-file", str(signature)]
+    token.tool("--sign", "-m", "ECDSA", "--signature-format", "openssl", "--id", keys["sign"]["Private"], *files)
+    public_key.write_bytes(story.openssl("x509", "-in", station / "sign.pem", "-noout", "-pubkey"))
+    story.openssl("dgst", "-sha256", "-verify", public_key, "-signature", signature, text)

@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The pytest side of prerequisites.py: the marker ``needs``, missing programs, and the record of skipped tests."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Generator
+from functools import partial
+from typing import Any
+
+import pytest
+
+from harness import prerequisites
+
+_SHELLS = ("bash", "sh", "/bin/sh")
+#: No pytest test starts these, and `make test` does not install them.
+_SOAK_PACKAGES = ("e2fsprogs", "qemu-system-x86")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Register the marker ``needs``, and arrange to skip tests that try to start a program that is not installed."""
+    config.addinivalue_line("markers", "needs(*names): prerequisites from tests/lib/harness/prerequisites.py")
+    missing_programs = {}
+    for package, items in prerequisites.PACKAGES.items():
+        for item in items:
+            if package not in _SOAK_PACKAGES and not prerequisites.is_installed(item):
+                missing_programs[item] = package
+    # Python calls the hook for every audited event, so it is installed only if a program is missing.
+    if missing_programs:
+        sys.addaudithook(partial(_require_started_program, missing_programs))
+
+
+def _require_started_program(missing_programs: dict[str, str], event: str, arguments: tuple[Any, ...]) -> None:
+    """Skip the current test if it is about to start a missing program, directly or in the command line of a shell.
+
+    This is a hook for ``sys.addaudithook``, which passes ``event`` and ``arguments``. ``missing_programs`` maps each
+    missing program to its Debian package.
+    """
+    if event != "subprocess.Popen":
+        return
+    command = [os.fsdecode(argument) for argument in arguments[1]]
+    programs = command[:1]
+    if command[0] in _SHELLS:
+        programs = re.findall(r"[\w./-]+", " ".join(command))
+    for program in programs:
+        if program in missing_programs:
+            prerequisites.require(missing_programs[program])
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip a test if the machine lacks a prerequisite that its ``needs`` markers name."""
+    for marker in item.iter_markers("needs"):
+        prerequisites.require(*marker.args)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Record a skipped test, or turn it into a failure if no test may be skipped."""
+    report = yield
+    if not report.skipped or hasattr(report, "wasxfail"):
+        return report
+    reason = report.longrepr[2].removeprefix("Skipped: ")
+    if prerequisites.is_everything_required():
+        report.outcome = "failed"
+        report.longrepr = f"No test may be left out. {reason}"
+    else:
+        prerequisites.record_left_out("test", item.nodeid, reason)
+    return report

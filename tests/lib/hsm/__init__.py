@@ -1,0 +1,3 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""PKCS#11 tokens and emulated smart cards."""

@@ -1,0 +1,195 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run plays with the real ansible-playbook and local connections. The hosts are the machines of a story.Scene."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import re
+import secrets
+import subprocess
+import sys
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from plays import story
+
+CHECKOUT = Path(__file__).resolve().parents[3]
+#: The environment for a play whose processes are observed or killed: each starts its own Python, as in production.
+OWN_PYTHON = {"KEYOPS_PRELOAD": ""}
+
+
+@dataclass
+class Play:
+    """One run of ansible-playbook in its own process group.
+
+    Attributes:
+        output: The file that receives standard output and standard error.
+        mark: An environment variable (``NAME=value``) that identifies all processes of this run.
+    """
+
+    process: subprocess.Popen
+    output: Path
+    mark: str
+
+    def text(self) -> str:
+        """Return the output so far."""
+        return self.output.read_text(errors="replace")
+
+    def wait_for_task(self, number: int) -> None:
+        """Wait until the task with this number (from 1) has started, and then for a random time of up to 0.4 s."""
+        while self.text().count("\nTASK [") < number:
+            assert self.process.poll() is None, self.text()
+            time.sleep(0.02)
+        time.sleep(random.uniform(0, 0.4))
+
+    def finish(self) -> str:
+        """Wait for the run to exit, assert that it succeeded, and return its output."""
+        code = self.process.wait(timeout=600)
+        assert code == 0, self.text()[-4000:]
+        return self.text()
+
+
+@dataclass
+class Controller:
+    """An Ansible controller that starts plays from a directory.
+
+    Attributes:
+        started: The number of runs so far, which makes the names of their files unique.
+        environment: Additional environment variables for every run.
+    """
+
+    folder: Path
+    started: int = 0
+    environment: dict[str, str] = field(default_factory=dict)
+
+    def start(self, host: story.Machine, tasks: list[dict], *arguments: str) -> Play:
+        """Start ansible-playbook with these tasks for one test host, and return the running play.
+
+        The host's key archive is the default for the modules' option ``vault``. ``arguments`` go on the command line.
+        """
+        play = {
+            "hosts": host.name,
+            "gather_facts": False,
+            "tasks": tasks,
+            "module_defaults": {"group/keyops.lifecycle.vault": {"vault": {"path": str(host.vault_path)}}},
+        }
+        playbook = self.folder / f"{self.started + 1}-{host.name}.json"
+        playbook.write_text(json.dumps([play]))
+        return self.start_file(host, playbook, *arguments)
+
+    def playbook(self, host: story.Machine, names: str, variables: dict) -> str:
+        """Run the collection's playbooks ``names`` on one host, assert success, and return the output."""
+        return self.start_playbook(host, names, variables).finish()
+
+    def start_playbook(self, host: story.Machine, names: str, variables: dict) -> Play:
+        """Start the collection's playbooks ``names`` (separated by spaces) on one host.
+
+        They share one run of Ansible, because each start takes a second.
+        """
+        file = self.folder / f"{self.started + 1}-{host.name}.variables"
+        extra_vars = {"keyops_host": host.name, "keyops_vault": {"path": str(host.vault_path)}, **variables}
+        file.write_text(json.dumps(extra_vars))
+        playbooks = [f"keyops.lifecycle.{name}" for name in names.split()]
+        return self.start_file(host, *playbooks, "-e", f"@{file}")
+
+    def playbooks(self, host: story.Machine, *imports: tuple[str, dict]) -> list[str]:
+        """Run the collection's playbooks, given as (name, variables), in one run, and return each play's output."""
+        file = self.folder / f"{self.started + 1}-{host.name}.playbooks"
+        vault = {"keyops_vault": {"path": str(host.vault_path)}}
+        plays = []
+        for name, variables in imports:
+            plays.append({"import_playbook": f"keyops.lifecycle.{name}", "vars": {**vault, **variables}})
+        file.write_text(json.dumps(plays))
+
+        # Variables that a playbook would prompt for must come from the command line.
+        output = self.start_file(host, file, "-e", f"keyops_host={host.name} keyops_agent_passphrase=").finish()
+        play_outputs = output.split("\nPLAY [")[1:]
+        return [" ".join(text.split()) for text in play_outputs]
+
+    def start_file(self, host: story.Machine, playbook: Path | str, *arguments: str) -> Play:
+        """Start a playbook, given by path or name, with one host in the inventory."""
+        self.started += 1
+        name = f"{self.started}-{host.name}"
+        output = self.folder / f"{name}.out"
+        inventory = self.folder / f"{name}.inventory"
+        inventory.write_text(f"{host.name} ansible_connection=local ansible_python_interpreter={sys.executable}\n")
+
+        mark = f"KEYOPS_TEST_RUN={secrets.token_hex(16)}"
+        mark_name, mark_value = mark.split("=")
+        command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", inventory, playbook, *arguments]
+        variables = {mark_name: mark_value, "ANSIBLE_NOCOLOR": "1", **self.environment}
+        with output.open("wb") as stream:
+            process = subprocess.Popen(
+                list(map(str, command)),
+                cwd=self.folder,
+                env={**os.environ, **variables},
+                stdin=subprocess.DEVNULL,
+                stdout=stream,
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+            )
+        return Play(process, output, mark)
+
+    def run(self, host: story.Machine, tasks: list[dict], *arguments: str) -> str:
+        """Run a play of these tasks on one host, assert success, and return the output."""
+        return self.start(host, tasks, *arguments).finish()
+
+
+def parse_changed_counts(output: str, host: story.Machine) -> list[int]:
+    """Return the host's count of changed tasks from each play recap in the output."""
+    return [int(number) for number in re.findall(rf"^{host.name} +: ok=.* changed=(\d+)", output, re.MULTILINE)]
+
+
+def task(module: str, **options: object) -> dict:
+    """Return a task that calls a module of the collection."""
+    return {"name": module, f"keyops.lifecycle.{module}": options}
+
+
+def build_archive_task(host: story.Machine, scene: story.Scene, names: list[str]) -> dict:
+    """Return the task that archives the host's key files with these names."""
+    keys = [{"key": str(host.folder / name)} for name in names]
+    options = {"key_owner": host.name, "recovery_groups": scene.groups(), "state_dir": str(host.folder / "state")}
+    return task("key_archive", keys=keys, **options)
+
+
+def build_recovery_tasks(host: story.Machine, scene: story.Scene, key_ids: dict[str, str]) -> list[dict]:
+    """Return the tasks that request, approve and recover keys; ``key_ids`` maps each new file name to a key ID."""
+    request_items = [{"key_id": key_id} for key_id in key_ids.values()]
+    recovery_items = [{"key_id": key_id, "key": str(host.folder / name)} for name, key_id in key_ids.items()]
+    return build_recovery_tasks_for_items(host, scene, request_items, recovery_items)
+
+
+def build_recovery_tasks_for_items(
+    host: story.Machine, scene: story.Scene, asked: list[dict], back: list[dict]
+) -> list[dict]:
+    """Return the tasks for a recovery request, the approvals of the first two agents, and the recovery.
+
+    Args:
+        asked: The option ``keys`` of recovery_request.
+        back: The option ``keys`` of key_recovery.
+    """
+    state = {"state_dir": str(host.folder / "state")}
+    request = task(
+        "recovery_request", keys=asked, key_owner=host.name, reason="a test", **scene.requester(host), **state
+    )
+    request["register"] = "asked"
+    approvals = [_build_approval_task(host, agent) for agent in scene.agents[:2]]
+    recovery = task("key_recovery", request_id="{{ asked.request_id }}", keys=back, **state)
+    return [request, *approvals, recovery]
+
+
+def _build_approval_task(host: story.Machine, agent: story.Agent) -> dict:
+    """Return the Ansible task in which a recovery agent approves the key recovery request registered as ``asked``."""
+    kinds = ["encryption", "signing"]
+    if agent.wraps:
+        kinds.append("wrapping")
+    keys = {f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in kinds}
+    return task(
+        "recovery_approval", request_id="{{ asked.request_id }}", expected_owner=host.name, agent=agent.name, **keys
+    )

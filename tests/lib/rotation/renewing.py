@@ -1,0 +1,155 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run the modules of the roles rotate and services in this process, with a model of a service manager between them.
+
+The roles only do what the modules' results ask for, and so does this file. test_one_pass.py runs the real roles.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from plays import story
+
+from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import service_reloads
+
+#: A run that needs more rounds does not end.
+_MAX_ROUNDS = 40
+
+
+@dataclass
+class Service:
+    """A service under systemd.
+
+    Attributes:
+        load: Reads the service's files, and returns what it then serves, or None if it rejects them.
+        state: systemd's ActiveState.
+        served: What it has last loaded.
+        actions: The reloads and restarts so far.
+    """
+
+    load: Callable[[], object]
+    state: str = "active"
+    served: object = None
+    actions: list[str] = field(default_factory=list)
+
+    def act(self, action: str) -> bool:
+        """Reload or restart, and return whether that has succeeded. Only a failed restart leaves the service down."""
+        self.actions.append(action)
+        loaded = self.load()
+        if loaded is not None:
+            self.served = loaded
+            self.state = "active"
+        elif action == "restarted":
+            self.served = None
+            self.state = "failed"
+        return loaded is not None
+
+
+@dataclass
+class Roles:
+    """The roles on one host.
+
+    Attributes:
+        services: The host's services, by name.
+        certify: Stands for ``keyops_rotation_certify``, and gets ``keyops_to_certify``.
+        notify: Stands for ``keyops_rotation_notify``, and gets ``keyops_switched``.
+        warnings: The warnings of all tasks of the last run.
+        changed: Whether any task of the last run has reported a change.
+        down: Whether a service has not come back in the last run.
+    """
+
+    host: story.Machine
+    services: dict[str, Service] = field(default_factory=dict)
+    certify: Callable[[dict], None] | None = None
+    notify: Callable[[list[dict]], None] | None = None
+    warnings: list[str] = field(default_factory=list)
+    changed: bool = False
+    down: bool = False
+
+    def rotate(self, keys: list[dict], check_mode: bool = False, **options: object) -> dict:
+        """Run the role rotate, and return ``keyops_rotation``. ``options`` are those of the module rotated_keys."""
+        self._reset()
+        for option, stand_in in (("certify_tasks", self.certify), ("notify_tasks", self.notify)):
+            if stand_in:
+                options.setdefault(option, self._write_task_file())
+
+        previous: dict = {}
+        for _round in range(_MAX_ROUNDS):
+            result = self._run("rotated_keys", "progress", check_mode, keys=keys, previous=previous, **options)
+            requests = result.get("progress", {}).get("requests")
+            if requests is None:
+                return result
+
+            for uncertified in requests["uncertified"]:
+                self.certify(uncertified)
+            served = [item for item in keys if item["key"] in requests["served"]]
+            served_options = key_options(served, "key_services", options.get("issuer"), True)
+            notification = self._update_services(served_options, requests["announced"], check_mode)
+            if not requests["resumes"]:
+                return result
+            previous = {"progress": result["progress"], "certify_problems": {}, "notification": notification}
+        raise AssertionError("the rotation does not end")
+
+    def serve(self, keys: list[dict], issuer: dict | None = None) -> dict:
+        """Run the role services, and return the last state of its notification."""
+        self._reset()
+        return self._update_services(key_options(keys, "key_services", issuer, bool(self.notify)), [], False)
+
+    def _reset(self) -> None:
+        self.warnings = []
+        self.changed = False
+        self.down = False
+
+    def _write_task_file(self) -> str:
+        path = self.host.folder.parent / "tasks.yml"
+        path.write_text("- ansible.builtin.ping:\n")
+        return str(path)
+
+    def _run(self, module: str, state_member: str, check_mode: bool, **options: object) -> dict:
+        """Run a module. As in the roles, a failure is returned if its result has the member ``state_member``."""
+        try:
+            result = self.host.run(module, check_mode, **options)
+        except KeyopsError as error:
+            result = getattr(error, "result", {})
+            if state_member not in result:
+                raise
+        self.warnings += result.get("warnings", [])
+        self.changed |= result["changed"]
+        return json.loads(json.dumps(result))
+
+    def _update_services(self, keys: list[dict], changed_keys: list[str], check_mode: bool) -> dict:
+        if not keys:
+            return {}
+
+        result = self._run("key_services", "notification", check_mode, keys=keys, changed_keys=changed_keys)
+        for _round in ("new keys", "restored keys"):
+            if result["notification"]["pending"]:
+                result = self._notify(keys, result, check_mode)
+        self.down |= result["notification"]["down"]
+        return result["notification"]
+
+    def _notify(self, keys: list[dict], result: dict, check_mode: bool) -> dict:
+        def run_step(observed: dict) -> dict:
+            return self._run("key_services", "notification", check_mode, keys=keys, observed=observed)
+
+        def manage(name: str, state: str, is_query: bool) -> dict:
+            """Return what Ansible's module ``service`` reports."""
+            if name not in self.services:
+                return {"failed": True, "msg": f"Could not find the requested service {name}"}
+            if is_query:
+                return {"status": {"ActiveState": self.services[name].state}}
+            if check_mode or self.services[name].act(state):
+                return {"changed": True}
+            return {"failed": True, "msg": "Job failed"}
+
+        result = service_reloads.reload(result, run_step, manage)
+        if self.notify and result["switched"] and not check_mode:
+            self.notify(result["switched"])
+        return run_step(result["observed"])
