@@ -18,7 +18,7 @@ from pathlib import Path
 
 from harness import soak
 
-from simulation import checks, history
+from simulation import checks, history, starts
 from simulation.history import Result
 from simulation.steps import STEPS
 
@@ -67,8 +67,9 @@ def _replay(path: Path) -> int:
 
 
 def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
-    seeds = [soak.SEED, *(f"{soak.SEED}.{number}" for number in range(1, arguments.histories))]
+    seeds = starts.list_seeds(soak.SEED, arguments.histories)
     names = [*(f"step: {name}" for name in STEPS), *(f"check: {check.__name__}" for check in checks.ALL)]
+    names += [f"start: {start.name}" for start in starts.CYCLE]
     counts = Counter(dict.fromkeys(names, 0))  # so that what is never reached is shown too
     failures = 0
     gc.freeze()
@@ -77,7 +78,8 @@ def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
     with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
         for seed, result, seconds in pool.imap_unordered(draw, seeds):
             counts.update(result.counts)
-            print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({seconds:.0f} s)", flush=True)
+            start = starts.get_start(seed)
+            print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({start.name}, {seconds:.0f} s)", flush=True)
             if result.promise:
                 failures += 1
                 if not arguments.keep_going:
@@ -87,7 +89,7 @@ def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
                 if not arguments.keep_going:
                     return 1
 
-    print("\nHow often each step, run, fault, remedy and check was exercised:")
+    print("\nHow often each start, step, run, fault, remedy and check was exercised:")
     print(*(f"{count:7} {name}" for name, count in sorted(counts.items())), sep="\n")
     print(f"\n{len(seeds) - failures} of {len(seeds)} histories have passed.")
     return int(failures > 0)

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 #: Faults hide where several things happen to the same object, so these choices often stay what they were last.
@@ -56,13 +56,18 @@ class Choices:
         chance: random.Random | None = None,
         given: Mapping[str, str] | None = None,
         latest: Mapping[str, str] | None = None,
+        omitted: Collection[str] = (),
     ) -> None:
-        """Draw the choices with ``chance``, or else take those that are ``given``. ``latest`` has earlier steps'."""
+        """Draw the choices with ``chance``, or else take those that are ``given``.
+
+        ``latest`` has the choices of earlier steps. ``maybe`` and ``flag`` never make those that ``omitted`` names.
+        """
         self.made: dict[str, str] = {}
         self.optional: list[str] = []
         self._chance = chance
         self._given = given or {}
         self._latest = latest or {}
+        self._omitted = omitted
 
     def one(self, name: str, options: Iterable | Mapping) -> object:
         """Choose one of the options. Those of a mapping are written as their keys.
@@ -88,6 +93,8 @@ class Choices:
     def maybe(self, name: str, options: Iterable | Mapping, probability: float) -> object:
         """Choose one of the options with this probability, and otherwise None. Shrinking tries None."""
         self.optional.append(name)
+        if name in self._omitted:
+            return None
         is_wanted = self._chance.random() < probability if self._chance else name in self._given
         if not is_wanted or (self._chance and not options):
             return None

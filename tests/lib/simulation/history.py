@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from simulation import runner, summary
+from simulation import runner, starts, summary
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, Command, NotApplicable
 from simulation.clock import Clock
@@ -54,22 +54,44 @@ class Result:
 
 
 def draw(seed: str, length: int, parent: Path | None = None) -> Result:
-    """Take this many random steps after the first, and then follow the remedies. The world is in ``parent``."""
+    """Prepare the seed's start, take random steps, and then follow the remedies. The world is in ``parent``.
+
+    ``length`` counts the steps between ``fleet`` and ``repair``, including those that prepare the start.
+    """
+    start = starts.get_start(seed)
     chance = random.Random(seed)
     subjects = sorted({step.subject for step in STEPS.values()})
     chosen = [subject for subject in subjects if chance.random() < _SUBJECT_PROBABILITY]
     weights = {name: step.weight for name, step in STEPS.items() if step.subject in (*chosen, *_PERMANENT_SUBJECTS)}
+    for name in start.favoured_steps:
+        weights[name] = STEPS[name].weight
 
     def take_steps(simulation: Simulation, result: Result) -> None:
-        take_step(simulation, "fleet", Choices(chance), result)
+        prepare(simulation, start, chance, result)
+        untried = list(start.favoured_steps)
+        chance.shuffle(untried)
         latest: dict[str, str] = {}
         while len(result.commands) <= length:
-            (name,) = chance.choices(list(weights), list(weights.values()))
+            if untried:
+                name = untried.pop()
+            else:
+                (name,) = chance.choices(list(weights), list(weights.values()))
             take_step(simulation, name, Choices(chance, latest=latest), result)
             latest.update(result.commands[-1].arguments)
         take_step(simulation, "repair", Choices(chance), result)
 
     return _simulate(take_steps, playbooks.play, Clock(), parent)
+
+
+def prepare(simulation: Simulation, start: starts.Start, chance: random.Random, result: Result) -> None:
+    """Draw a fleet, and take the steps of a start. Raise ValueError if one of them is not applicable."""
+    simulation.counts[f"start: {start.name}"] += 1
+    take_step(simulation, "fleet", Choices(chance, omitted=start.omitted_fleet_choices), result)
+    for line in start.commands:
+        command = Command.parse(line)
+        obstacle = take_step(simulation, command.step, Choices(given=command.arguments), result)
+        if obstacle:
+            raise ValueError(f"the start {start.name!r} cannot be prepared: {command}: {obstacle}")
 
 
 def replay(commands: list[Command], play: Play = playbooks.play, clock: Clock | None = None) -> Result:

@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The states from which random histories start. Random steps alone rarely reach those in which most can go wrong.
+
+A state is prepared with ordinary commands, so a history is replayed and shrunk without knowing its start.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Start:
+    """How a history continues after the step ``fleet``.
+
+    Attributes:
+        commands: The lines that prepare the state. They must be applicable to every fleet that can be drawn.
+        favoured_steps: The steps that are dangerous in this state. Each is tried once, in random order, before other
+            steps can end the state. They can be drawn again later, even if the history leaves out their subjects.
+        omitted_fleet_choices: The choices of ``fleet`` that would prevent the state. The others are drawn as usual.
+    """
+
+    name: str
+    commands: tuple[str, ...] = ()
+    favoured_steps: tuple[str, ...] = ()
+    omitted_fleet_choices: tuple[str, ...] = ()
+
+
+SCRATCH = Start("from scratch")
+
+#: Both hosts use the same decryption key and the same TLS key.
+SHARED_KEY = Start(
+    "shared key",
+    commands=("share_key host=host2 item=mail to=host1", "share_key host=host1 item=www to=host2", "provision"),
+    favoured_steps=("scheduled_rotate", "rotate", "share_key", "remove_key", "steal_key", "retire_host"),
+    omitted_fleet_choices=("shared",),
+)
+
+#: Too few agents are left to recover the archived keys, and the inventory reports that.
+LOST_QUORUM = Start(
+    "lost quorum",
+    commands=("lose_agent_keys agent=anna quorum=yes officer=reports",),
+    favoured_steps=("scheduled_rotate", "remove_key", "recover_key", "steal_key", "retire_host", "replace_lost_agents"),
+)
+
+#: The services failed during a rotation. The TLS keys have certified successors, and the mail gateway is down.
+PENDING_ROTATION = Start(
+    "pending rotation",
+    commands=("scheduled_rotate days=65 outage=services",),
+    favoured_steps=("rotate", "share_key", "remove_key", "steal_key", "break_into_host", "replace_host"),
+    omitted_fleet_choices=("shared", "reuse_keys"),
+)
+
+#: A host has the receipt for a decryption key that the restored vault lacks.
+LOST_ARCHIVE = Start(
+    "lost archive",
+    commands=("rotate limit=host2 all=yes", "restore_vault_backup age=0", "accept_rollback"),
+    favoured_steps=("remove_key", "edit_key", "scheduled_rotate", "scale_in", "retire_host"),
+    omitted_fleet_choices=("shared", "reuse_keys"),
+)
+
+#: The histories of one run take these in turn.
+CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE)
+
+
+def list_seeds(first: str, count: int) -> list[str]:
+    """Return the seeds of this many histories. Each after the first ends with a dot and its number."""
+    numbered = [f"{first}.{number}" for number in range(1, count)]
+    return [first, *numbered]
+
+
+def get_start(seed: str) -> Start:
+    """Return the start that the number at the end of a seed selects, so that the seed alone repeats a history."""
+    _first, dot, number = seed.rpartition(".")
+    if not dot or not number.isdecimal():
+        return SCRATCH
+    return CYCLE[int(number) % len(CYCLE)]

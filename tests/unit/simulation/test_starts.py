@@ -1,0 +1,101 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Each prepared state is what its name claims, and a history that starts from one can be reproduced."""
+
+import random
+
+import pytest
+from simulation import history, starts
+from simulation.choices import Choices
+from simulation.steps import STEPS
+
+
+def _prepare(simulation, start):
+    history.prepare(simulation, start, random.Random(start.name), history.Result())
+
+
+def _find_key(simulation, host_name, item_name, suffix=""):
+    item = simulation.world.find_host(host_name).items[item_name]
+    key = simulation.state.find_key(item["key"] + suffix)
+    assert key is not None, [copy.path for copy in simulation.state.copies]
+    return key
+
+
+def test_shared_keys_are_provisioned_on_both_hosts(simulation):
+    _prepare(simulation, starts.SHARED_KEY)
+
+    assert simulation.last.is_success_of("provision")
+    for name in ("mail", "www"):
+        assert _find_key(simulation, "host1", name) is _find_key(simulation, "host2", name)
+
+
+def test_lost_quorum_cannot_decrypt_an_archived_key(simulation):
+    _prepare(simulation, starts.LOST_QUORUM)
+
+    office = simulation.world.office
+    remaining = [agent for agent in office.agents.values() if agent.has_keys]
+    key = _find_key(simulation, "host2", "mail")
+    assert office.list_current() == remaining
+    assert simulation.state.vault.can_open(key.key_id, office.agents.values())
+    assert not simulation.state.vault.can_open(key.key_id, remaining)
+
+
+def test_pending_rotation_has_certified_successors_and_a_failed_service(simulation):
+    _prepare(simulation, starts.PENDING_ROTATION)
+
+    assert simulation.world.find_host("host2").manager.read("gateway").state == "failed"
+    for host_name, item_name in (("host1", "www"), ("host2", "smtp")):
+        successor = _find_key(simulation, host_name, item_name, ".next")
+        assert successor.certificates
+        assert successor is not _find_key(simulation, host_name, item_name)
+
+
+def test_lost_archive_leaves_a_receipt_for_a_key_that_the_vault_lacks(simulation):
+    _prepare(simulation, starts.LOST_ARCHIVE)
+
+    key = _find_key(simulation, "host2", "mail")
+    disk = simulation.world.find_host("host2").disk
+    assert simulation.last.is_success_of("merge")
+    assert key.has_messages
+    assert any(disk.glob(f"state/receipts/{key.key_id}*"))
+    assert not simulation.state.vault.is_archived(key.key_id)
+
+
+def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
+    with pytest.raises(ValueError, match="end_outages"):
+        _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))
+
+
+def test_an_omitted_choice_is_never_drawn():
+    choices = Choices(random.Random(0), omitted=("reuse_keys",))
+
+    assert not choices.flag("reuse_keys", probability=1)
+    assert choices.flag("remote_ca", probability=1)
+
+
+def test_all_favoured_steps_exist():
+    for start in starts.CYCLE:
+        assert set(start.favoured_steps) <= STEPS.keys()
+
+
+@pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
+def test_twelve_histories_have_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 12)}
+
+    assert taken == set(starts.CYCLE)
+
+
+def test_a_seed_and_its_commands_both_reproduce_a_prepared_history():
+    first = history.draw("any seed.1", 4)
+    second = history.draw("any seed.1", 4)
+    replayed = history.replay(first.commands)
+
+    _fleet, *opening, drawn, _repair = first.commands
+    assert first.promise is None
+    assert first.counts["start: shared key"] == 1
+    assert tuple(map(str, opening)) == starts.SHARED_KEY.commands
+    assert drawn.step in starts.SHARED_KEY.favoured_steps
+    assert first.commands == second.commands == replayed.commands
+    assert first.ending == second.ending == replayed.ending
