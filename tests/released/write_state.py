@@ -69,7 +69,7 @@ def write_agent_directory() -> None:
         scene.folder,
         key_id=key_id,
         request_id=request_id,
-        request_code=spoken_code.write(request_id),
+        request_code=spoken_code.format_code(request_id),
         agent_code=code_of(vera),
         letter=letter["files"],
         passphrase=PASSPHRASE,
@@ -82,7 +82,7 @@ def start_procedure(post: Post, step: str) -> None:
     key_id = firm.key_ids["mail1"]
     if step == "approve":
         request_id = firm.scene.ask(firm.scene.machine("new"), [key_id], owner="owner")
-        post.codes["the requester"] = spoken_code.write(request_id)
+        post.codes["the requester"] = spoken_code.format_code(request_id)
     elif step == "unfreeze":
         with story.open_vault({"path": str(firm.path)}) as vault:
             freezes.freeze(vault, key_id, "a test")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The fixtures in tests/released/state contain every format that their release added."""
+"""The fixtures in tests/released/state and tests/released/subjects contain every format that their release added."""
 
 from __future__ import annotations
 
@@ -46,8 +46,9 @@ def _release(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(name="state", scope="module")
 def _state(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp(release)
-    archive = RELEASED / "state" / f"{release}.tar.xz"
-    subprocess.run(["tar", "--extract", "--file", archive, "--directory", directory], check=True)
+    archives = [RELEASED / "state" / f"{release}.tar.xz", *RELEASED.glob(f"subjects/{release}.tar.xz")]
+    for archive in archives:
+        subprocess.run(["tar", "--extract", "--file", archive, "--directory", directory], check=True)
     return directory
 
 
@@ -74,6 +75,8 @@ def read_format(content: bytes) -> str | None:
 def test_every_added_format_is_stored(release: str, state: Path) -> None:
     added = set((RELEASED / "state" / f"{release}.formats").read_text().split())
     stored = {read_format(content) for content in read_documents(state)}
+    for index in state.rglob("revoked.index"):
+        stored.add(index.read_text().split()[0])
     missing = added - NEVER_STORED - stored
     assert not missing
 

@@ -10,11 +10,8 @@ mount namespace, which requires root.
 
 from __future__ import annotations
 
-import contextlib
-import ctypes
 import datetime
 import json
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -25,7 +22,6 @@ from agents import company
 from agents.post import Post
 from click.testing import CliRunner, Result
 from cryptography import x509
-from harness import prerequisites
 from issuers import authorities
 from plays import story
 
@@ -43,9 +39,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.roles.schedule.files.keyops_job.job_files import Job
 from keyops_agent import cli
 
+from .private_mount import ROOT, mount_at_root
+
 ARCHIVES = sorted(Path(__file__).parents[2].glob("released/state/*.tar.xz"))
-ROOT = Path("/srv")
-CLONE_NEWNS = 0x20000
 #: For each step of a letter, agents who can recover the key once its procedure is complete.
 QUORUMS = {
     "approve": ["anna", "ben"],
@@ -58,29 +54,6 @@ QUORUMS = {
     "reshare": ["dora", "emil", "ben"],
     "take_new_shares": ["dora", "emil", "ben"],
 }
-
-
-def call_libc(function: str, *arguments: int) -> None:
-    """Call unshare or setns, which ``os`` has only from Python 3.12."""
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
-        error = ctypes.get_errno()
-        raise OSError(error, f"{function}: {os.strerror(error)}")
-
-
-@contextlib.contextmanager
-def mount_at_root(directory: Path) -> Iterator[None]:
-    """Mount a directory at /srv for this thread and its child processes only."""
-    prerequisites.require("root")
-    working_directory = Path.cwd()
-    with open("/proc/thread-self/ns/mnt", "rb") as original_namespace:
-        call_libc("unshare", CLONE_NEWNS)
-        try:
-            subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-            subprocess.run(["mount", "--bind", directory, ROOT], check=True)
-            yield
-        finally:
-            call_libc("setns", original_namespace.fileno(), CLONE_NEWNS)
-            os.chdir(working_directory)
 
 
 @pytest.fixture(autouse=True, params=ARCHIVES, ids=lambda path: path.name.partition(".")[0])

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A scenario that a release wrote with tests/released/recording.py, for today's code to continue."""
+
+from __future__ import annotations
+
+import datetime
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+from issuers import authorities
+from plays import story
+from simulation.player import playbooks
+from simulation.player.runs import Outcome, Run, Site
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+class Recording:
+    """A test's own copy of a scenario.
+
+    Attributes:
+        facts: What the writer noted for the tests, such as the inventory and key IDs.
+        now: The time on the collection's clock, which starts just after the scenario was written.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.facts = json.loads((directory / "facts.json").read_text())
+        self.now = datetime.datetime.fromisoformat(self.facts["written"]) + datetime.timedelta(minutes=1)
+        agents = [story.Agent(path.name, path) for path in sorted(directory.glob("agents/*/"))]
+        self.scene = story.Scene(directory, agents)
+
+    def advance_clock(self, days: int) -> None:
+        self.now += datetime.timedelta(days=days)
+
+    def play(self, playbook: str, succeeds: bool = True, **variables: object) -> Outcome:
+        """Run a playbook in this process with the recorded inventory, and assert whether it succeeds."""
+        site = Site(self.directory / "inventory.json", self.facts["shared"], self.facts["hosts"])
+        outcome = playbooks.play(site, Run(playbook, variables))
+        assert outcome.succeeded == succeeds, outcome.message or outcome.screen
+        return outcome
+
+    def open_vault(self) -> Vault:
+        """Open the vault for reading."""
+        return story.open_vault({"path": str(self.scene.vault_path)}, True)
+
+    def approve(self, request_id: str, owner: str, **options: object) -> None:
+        for agent in self.scene.agents:
+            agent.approve(self.scene.vault_path, request_id, owner, **options)
+
+    def recover(self, key_id: str, owner: str, **approval_options: object) -> Path:
+        """Recover a key with a new request to the host ``rescue``, and return its file."""
+        host = self.scene.machine("rescue")
+        path = host.folder / f"{key_id}.key"
+        request_id = self.scene.ask(host, [key_id], owner, keys=[{"key_id": key_id, "key": str(path)}])
+        self.approve(request_id, owner, **approval_options)
+        self.scene.recover(host, request_id, key_id, path.name)
+        return path
+
+    def find_crl(self) -> Path:
+        (crl,) = self.directory.glob("ca/ca-records/*/crl.pem")
+        return crl
+
+    def verify_certificate(self, relative_path: str) -> str:
+        """Return what openssl reports about a certificate, given the CA's current CRL."""
+        certificate = (self.directory / relative_path).read_text()
+        options = ["-crl_check", "-CRLfile", str(self.find_crl()), "-attime", str(int(self.now.timestamp()))]
+        return authorities.verify_with_openssl(self.directory / "ca/ca.pem", certificate, *options)
+
+
+#: The type of the fixture ``load``.
+Load = Callable[[str], Recording]

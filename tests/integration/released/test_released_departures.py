@@ -1,0 +1,43 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A departure that a release recorded still applies (tests/released/write_departures.py)."""
+
+from __future__ import annotations
+
+from faults import outside
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+
+from .recordings import Load
+
+ALICE = "alice@example.com"
+
+
+def test_certificates_stay_revoked_until_the_owner_returns(load: Load) -> None:
+    old = load("departure")
+    old.advance_clock(days=18)
+    assert f"{ALICE} has left" in old.play("rotate").screen
+    assert "certificate revoked" in old.verify_certificate("desk1/alice-mail.pem")
+    assert "certificate revoked" in old.verify_certificate("desk1/alice-signing.pem")
+    assert "OK" in old.verify_certificate("desk1/bob-signing.pem")
+
+    old.play("compromise", keyops_departed_owner=ALICE, keyops_returned=True, keyops_reason="hired again")
+    old.play("rotate")
+    assert "OK" in old.verify_certificate("desk1/alice-signing.pem")
+
+
+def test_a_departed_key_stays_marked_and_recoverable(load: Load) -> None:
+    old = load("departure")
+    key_id = outside.key_id(old.directory / "desk1/alice-mail.key")
+    with old.open_vault() as vault:
+        assert departures.find_keys(vault, [key_id]) == {key_id}
+    assert outside.key_id(old.recover(key_id, ALICE)) == key_id
+
+
+def test_the_recorded_owner_selects_a_key_that_is_no_longer_declared(load: Load) -> None:
+    old = load("departure")
+    old.facts["hosts"]["desk1"]["keyops_keys"] = []
+    old.play("compromise", keyops_departed_owner="bob@example.com", keyops_reason="resigned")
+    assert "certificate revoked" in old.verify_certificate("desk1/bob-signing.pem")
