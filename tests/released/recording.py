@@ -14,8 +14,8 @@ import json
 import os
 from pathlib import Path
 
-import authorities
-import story
+from issuers import authorities
+from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shutil
 
-import lost_quorum
+from agents import lost_quorum
 from recording import start_scenario, write_facts
 
 

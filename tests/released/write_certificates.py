@@ -10,9 +10,9 @@ import contextlib
 import shutil
 from pathlib import Path
 
-import story
+from plays import story
 from recording import Fleet, start_scenario, write_facts
-from renewing import Roles, Service
+from rotation.renewing import Roles, Service
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_restore

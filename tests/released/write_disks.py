@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import luks_images
+from luks import luks_images
 from recording import Fleet
 
 KIB = 1024

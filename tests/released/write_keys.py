@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-import outside
-import story
+from faults import outside
+from plays import story
 from recording import Fleet
 
 #: The collection writes an index or a summary only for about this many hosts, location notes and events.

@@ -15,12 +15,12 @@ import os
 import shutil
 from pathlib import Path
 
-import authorities
-import company
-import story
+from agents import company
+from agents.post import Post, code_of
 from click.testing import CliRunner
-from estate import Estate
-from post import Post, code_of
+from issuers import authorities
+from plays import story
+from rotation.estate import Estate
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times

@@ -16,8 +16,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-import story
-import token_scene
+from hsm import token_scene
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes

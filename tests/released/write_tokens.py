@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-import story
-import token_scene
+from hsm import token_scene
+from plays import story
 from recording import start_scenario, write_facts
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
