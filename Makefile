@@ -17,21 +17,41 @@ warm := python tests/tools/preload.py
 no_hang := -o faulthandler_timeout=2400 -o faulthandler_exit_on_timeout=true
 slowest := --durations=25
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
-# The leak hunt looks at all processes again and again, as long as it lasts. So it has a core for itself.
-# Together, these take about as long as it does, so that neither core idles.
-with_leak_hunt := static unit-host ansible-lint
-# The longest first. The last two never wait, and use what the last tests leave of the cores.
-side_by_side := integration unit molecule-fleet molecule-estate molecule-ten-years molecule-default molecule-data-recovery molecule-hsm molecule-luks-and-age simulate story sanity docs
-at_once := $(MAKE) --output-sync=target -o collection -o setup -o agent -o newest-environment
+# The stages of each tier, the longest first. The GitHub workflow names all of them too.
+quick_stages := unit-quick static molecule-default
+system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host static-system
+full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate story sanity docs
+# For stages that run side by side, once their environments exist.
+installed := -o collection -o setup -o agent -o newest-environment
+run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
 # Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
 needs := tests/tools/needs
 fleet := root debootstrap iproute2 openssh-client
-left_out := $(CURDIR)/$(build)/left-out.tsv
 step = @printf '\n== %s ==\n'
 
+first_targets := setup demo check test test-system test-all
+help_lines := sed -nE 's/^([a-z-]+):.*\#\# (.*)/  make \1\t\2/p' $(MAKEFILE_LIST)
+
 .PHONY: help
-help: ## Show the targets
-	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
+help:
+	@for target in $(first_targets); do $(help_lines) | grep "^  make $$target\s"; done | expand -t 20
+	@printf '\nSingle stages, long runs and releases:\n'
+	@$(help_lines) | grep -v $(foreach target,$(first_targets),-e '^  make $(target)\s') | sort | expand -t 37
+
+.PHONY: test
+test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (5 minutes)
+	@$(run_stages) --interval 15 $(quick_stages)
+	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
+
+.PHONY: test-system
+test-system: components ## Run the slower tests and those with real components; as root, install system packages (20 minutes)
+	@$(run_stages) --jobs 3 $(system_stages)
+	@echo "Next, for whole matrices, random histories, sanity and the site: make test-all"
+
+.PHONY: test-all
+test-all: export KEYOPS_TEST_ALL := true
+test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (1 hour)
+	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
 .PHONY: collection
 collection:
@@ -40,12 +60,13 @@ collection:
 
 .PHONY: setup
 setup: collection ## Create the development environment in .build/
+	@tests/tools/system-packages --check
 	@tests/tools/venv $(build)/venv dev
 	@ln -sfn ../../../tests/tools/keyops-agent $(build)/venv/bin/keyops-agent
 
 .PHONY: conda-forge
 conda-forge: ## Let the tests install other Pythons, OpenSSL, Vault and actionlint from conda-forge without micromamba
-	@tests/tools/venv $(build)/venv-conda conda "$$(python3 -c 'import sys; print(sys.executable)')"
+	@tests/tools/venv $(build)/venv-conda conda
 
 .PHONY: demo
 demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.13 selects the Python)
@@ -76,9 +97,9 @@ docs: ## Build the documentation site in .build/docs/html/
 	@KEYOPS_VENV=$(build)/venv-docs $(run) tests/tools/stage docs tests/tools/site/build
 
 .PHONY: check
-check: setup ## Run the quick static checks, and the unit tests of what changed since origin/main
+check: setup ## Run the quick static checks, and the quick tests of what changed since origin/main
 	@$(run) tests/tools/lint ruff ruff-format mypy yamllint shell
-	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 $$tests
+	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 --tier quick $$tests
 
 .PHONY: soak
 soak: export KEYOPS_TEST_ALL := true
@@ -88,7 +109,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@$(MAKE) machine
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
-	@$(at_once) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
+	@$(MAKE) --output-sync=target $(installed) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
 		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
 
 .PHONY: repetitions
@@ -137,37 +158,28 @@ machine:
 # One after another, since they share uv and the Pythons.
 .PHONY: environments
 environments:
-	@for target in setup agent newest-environment vault-servers; do $(MAKE) $$target; done
+	@for target in setup agent newest-environment; do $(MAKE) $$target; done
 
 # The first fleet would build it too. Here it is built while the environments are installed, so it uses none of them.
 .PHONY: fleet-tree
 fleet-tree:
 	@KEYOPS_VENV=$(build)/no-venv $(run) $(needs) $@ $(fleet) -- tests/fleet/build-tree
 
-.PHONY: test
-test: export KEYOPS_LEFT_OUT := $(left_out)
-test: machine ## Run all tests that this user can run on this machine, and list the others
-	@mkdir -p $(build)
-	@: >"$(left_out)"
+.PHONY: components
+components: machine
 	@$(MAKE) -j 2 environments fleet-tree
-	$(step) "several stages at a time, since they wait as well as work; each is shown when it has ended"
-	@rm -rf $(build)/failed
-	@$(at_once) -j 2 leak-hunt $(with_leak_hunt) || tests/tools/stage --failed
-	@$(at_once) -j 4 $(side_by_side) || tests/tools/stage --failed
-	$(step) "left out (each test is named in $(build)/left-out.tsv)"
-	@$(needs) --summary "$(left_out)"
-
-.PHONY: test-all
-test-all: export KEYOPS_TEST_ALL := true
-test-all: test ## Run all tests, and fail if any would be left out (root)
 
 .PHONY: lint
 lint: setup ## Run every static check; pylint, too, which finds little that ruff and mypy do not, and takes as long as the others
 	@$(run) tests/tools/lint
 
 .PHONY: static
-static: setup ## Run the static checks other than ansible-lint, sanity and pylint
-	@$(run) tests/tools/stage static tests/tools/lint --but ansible-lint --but sanity --but pylint
+static: setup ## Run ruff and mypy
+	@$(run) tests/tools/stage $@ tests/tools/lint ruff ruff-format mypy
+
+.PHONY: static-system
+static-system: setup ## Check YAML, shell scripts, the workflows, the changelog, the tarball and the plugins' documentation
+	@$(run) tests/tools/stage $@ tests/tools/lint yamllint shell workflows changelog tarball docs
 
 .PHONY: sanity
 sanity: setup ## Run ansible-test sanity, without pylint
@@ -184,20 +196,35 @@ newest-environment: collection
 # What depends on the newest ansible-core and Python more than on root or hosts.
 on_newest := tests/integration/plays/test_encrypted_variables.py tests/integration/plays/test_bad_host.py tests/integration/openbao/test_openbao_login.py
 
-.PHONY: unit
-unit: newest-environment ## Run the unit tests on the newest platform
-	$(step) "unit tests: newest ansible-core, Python and libraries"
-	@$(newest) tests/tools/stage unit $(warm) pytest $(no_hang) $(slowest) -n 2 tests/unit $(on_newest)
+# One worker runs all tests of a file, so that their shared fixtures are built once.
+pytest := pytest $(no_hang) $(slowest) --dist loadfile
+host_tests := tests/unit/plugins/module_utils tests/unit/test_vectors.py
+
+.PHONY: unit-quick
+unit-quick: export KEYOPS_PYPI_ONLY := true
+unit-quick: setup ## Run the quick unit tests
+	@$(run) tests/tools/stage $@ $(warm) $(pytest) -n auto --maxprocesses 8 --tier quick tests/unit
+
+.PHONY: unit-system
+unit-system: newest-environment ## Run the slower unit tests on the newest Python, ansible-core and libraries
+	@$(newest) tests/tools/stage $@ $(warm) $(pytest) -n 2 --tier system tests/unit $(on_newest)
+
+.PHONY: unit-full
+unit-full: newest-environment ## Run all other unit tests on that platform
+	@$(newest) tests/tools/stage $@ $(warm) $(pytest) -n 2 --tier quick --tier full tests/unit $(on_newest)
 
 .PHONY: unit-host
-unit-host: collection ## Run the unit tests of the code for hosts on the oldest platform
-	@$(needs) $@ python-3.9 -- $(MAKE) run-unit-host
+unit-host: collection ## Run the quick unit tests of the code for hosts on the oldest Python and libraries
+	@$(needs) $@ python-3.9 -- $(MAKE) run-unit-host stage=$@ tiers=quick
+
+.PHONY: unit-host-full
+unit-host-full: collection ## Run the other unit tests of the code for hosts on that platform
+	@$(needs) $@ python-3.9 -- $(MAKE) run-unit-host stage=$@ tiers="system full"
 
 .PHONY: run-unit-host
 run-unit-host:
 	@tests/tools/venv $(build)/venv-host host 3.9
-	$(step) "unit tests of the host's half: oldest Python and libraries"
-	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage unit-host pytest $(slowest) tests/unit/plugins/module_utils tests/unit/test_vectors.py
+	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage $(stage) pytest $(slowest) $(addprefix --tier=,$(tiers)) $(host_tests)
 
 .PHONY: simulate
 simulate: setup ## Simulate years of a fleet (HISTORIES=12 STEPS=40; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
@@ -229,10 +256,14 @@ core: collection ## Run the demo and ansible-test sanity on the latest release o
 	@KEYOPS_VENV=$(core_venv) $(run) tests/tools/lint sanity
 
 .PHONY: molecule-default
-molecule-default: newest-environment ## Run the roles on this machine, without root, on the newest ansible-core
-	$(step) "molecule: default (this machine, newest ansible-core)"
+molecule-default: setup ## Generate, archive, lose and recover a key on this machine, without root
+	@$(run) tests/tools/stage $@ $(warm) molecule test
+
+.PHONY: molecule-local
+molecule-local: newest-environment ## Run the roles with every kind of key file, without root, on the newest ansible-core
+	$(step) "molecule: local (this machine, newest ansible-core)"
 	@$(newest) $(needs) $@ gnutls-bin openssh-client -- \
-		tests/tools/stage molecule-default $(warm) molecule test --scenario-name default
+		tests/tools/stage $@ $(warm) molecule test --scenario-name local
 
 .PHONY: molecule-ten-years
 molecule-ten-years: setup agent ## Let an archive outlive its agents, its hosts and its owner, without root
@@ -301,10 +332,16 @@ molecule-luks-and-age: setup ## Recover a lost SSH host's disk key and age ident
 molecule-luks-and-age-sqlite: setup ## Run the scenario luks_and_age with a SQLite vault (root)
 	@KEYOPS_TEST_BACKEND=sqlite $(MAKE) -o setup molecule-luks-and-age
 
-.PHONY: integration
-integration: setup agent ## Run the other integration tests
-	$(step) "integration tests: four files at a time, since they wait as well as work"
-	@$(run) tests/tools/stage integration $(warm) pytest $(no_hang) $(slowest) -n 4 --dist loadfile --no-loadscope-reorder $(addprefix --ignore=,tests/integration/leaks/test_leak_hunt.py $(on_newest)) tests/integration
+# Three files at a time, since they wait as well as work.
+integration := $(pytest) -n 3 --no-loadscope-reorder $(addprefix --ignore=,tests/integration/leaks/test_leak_hunt.py $(on_newest)) tests/integration
+
+.PHONY: integration-system
+integration-system: setup agent ## Run the integration tests, with a sample of each matrix
+	@$(run) tests/tools/stage $@ $(warm) $(integration) --tier system
+
+.PHONY: integration-full
+integration-full: setup agent ## Run the other integration tests
+	@$(run) tests/tools/stage $@ $(warm) $(integration) --tier full
 
 .PHONY: newest
 newest: setup ## Run all tests with what the package indexes have today (for a weekly job; changes the lock files)

@@ -13,7 +13,16 @@ import uuid
 
 import hypothesis
 import pytest
-from harness import deprecations_plugin, prerequisites_plugin, soak
+from harness import environment
+
+environment.enter()  # first, because Ansible and the prerequisites read the environment on import
+
+from harness import deprecations_plugin, prerequisites_plugin, soak, tiers_plugin
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Load the plugin that has an option."""
+    pluginmanager.register(tiers_plugin)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -19,7 +19,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [test-all, lint, dist docs]
+        # Together, these are `make test-all lint dist`.
+        targets:
+          - test
+          - test-system
+          - integration-full
+          - unit-full unit-host-full
+          - molecule-fleet molecule-estate molecule-data-recovery
+          - molecule-ten-years molecule-local
+          - simulate story
+          - sanity lint
+          - dist docs
     uses: ./.github/workflows/make.yml
     with:
       arguments: ${{ matrix.targets }}

@@ -39,7 +39,7 @@ jobs:
       - name: Run make
         env:
           ARGUMENTS: ${{ inputs.arguments }}
-        run: echo "$ARGUMENTS" | xargs make
+        run: echo "$ARGUMENTS" | xargs make --keep-going
       - name: Keep the release files, the site and the logs of failed stages
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4

@@ -2,13 +2,6 @@
 # The departed owner's case on real SSH hosts: 1,000 mails under three generations of keys, on another host than the owner's.
 # Needs root on this machine. Run it through `make molecule-data-recovery`, or one step of it with
 # `tests/tools/with-env molecule converge -s data_recovery`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: host1
   - name: host2
@@ -35,5 +28,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

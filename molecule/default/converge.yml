@@ -1,15 +1,7 @@
 ---
-- name: Remember what is there
-  hosts: servers
+- name: Generate, archive and certify the keys
+  hosts: mail1
   gather_facts: false
-  tasks:
-    - name: Look at the hosts' files
-      ansible.builtin.include_tasks: ../shared/snapshot.yml
-      vars:
-        snapshot_name: before
-
-- name: Provision and archive
-  ansible.builtin.import_playbook: keyops.lifecycle.provision
-
-- name: Compare
-  ansible.builtin.import_playbook: ../shared/compare.yml
+  roles:
+    - keyops.lifecycle.testing
+    - keyops.lifecycle.provision

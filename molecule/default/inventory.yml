@@ -1,41 +1,23 @@
 ---
 all:
-  vars:
-    scenario_folder: "{{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY') }}"
-    shared_folder: "{{ lookup('ansible.builtin.env', 'MOLECULE_PROJECT_DIRECTORY') }}/molecule/shared"
-    # Discovery may find another Python first; and modules on this machine must not write to the home folder.
-    ansible_python_interpreter: "{{ ansible_playbook_python }}"
-    ansible_remote_tmp: "{{ scenario_folder }}/tmp"
-    # The owner of this vault is everybody in one. On a server (scenario fleet) each duty has a credential of its own.
-    sqlite_vault:
-      backend: sqlite
-      path: "{{ scenario_folder }}/vault/vault.db"
-    keyops_vault: "{{ sqlite_vault }}"
-    restorers_vault: "{{ sqlite_vault }}"
-    auditors_vault: "{{ sqlite_vault }}"
-    list_vault: ["{{ ansible_playbook_python }}", "{{ shared_folder }}/list_vault.py", "{{ sqlite_vault.path }}"]
   hosts:
-    localhost:
+    mail1:
       ansible_connection: local
-  children:
-    servers:
-      vars:
-        ansible_connection: local
-      hosts:
-        alpha:
-        beta:
-    # The host that loses its keys.
-    story:
-      hosts:
-        alpha:
-    agents:
-      vars:
-        ansible_connection: local
-        agent_folder: "{{ scenario_folder }}/agents/{{ inventory_hostname }}"
-      hosts:
-        agent1:
-        agent2:
-          keyops_agent_encryption_algorithm: ec-p256
-        agent3:
-          keyops_agent_encryption_algorithm: ec-p521
-          keyops_agent_signing_algorithm: ed25519
+      ansible_python_interpreter: "{{ ansible_playbook_python }}"
+      ansible_remote_tmp: "{{ scenario_folder }}/tmp"
+      scenario_folder: "{{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY') }}"
+      keys_folder: "{{ scenario_folder }}/keys"
+      message: Encrypted before the loss.
+
+      keyops_strict: true
+      keyops_testing_dir: "{{ scenario_folder }}/office"
+      keyops_testing_ca: true
+      keyops_keys:
+        - key: "{{ keys_folder }}/mail.key"
+          usage: key_agreement
+          algorithm: ec-p256
+          certificate: "{{ keys_folder }}/mail.pem"
+          request: {path: "{{ keys_folder }}/mail.csr", subject: CN=mail.example.com}
+        - key: "{{ keys_folder }}/signature.key"
+          usage: signature
+          algorithm: ec-p256

@@ -1,16 +1,11 @@
 ---
-# The main job on this machine, without root: two local hosts with a folder each, three recovery agents.
-# Run it through `make molecule-default`, or one step of it with `tests/tools/with-env molecule converge`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
+# Generate, archive, lose and recover a key on this machine. It needs no root, and no program but openssl.
+# Run it with `molecule test`, or one step of it with `molecule converge`.
 driver:
-  name: default
   options:
-    managed: true
+    managed: false
 platforms:
-  - name: alpha
-  - name: beta
+  - name: mail1
 ansible:
   executor:
     args:
@@ -23,14 +18,9 @@ ansible:
       pipelining: true
 scenario:
   test_sequence:
-    - destroy
-    - create
-    - prepare
-    - check  # from nothing
+    - cleanup
     - converge
     - idempotence
     - side_effect
     - verify
-    - destroy
-verifier:
-  name: ansible
+    - cleanup

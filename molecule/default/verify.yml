@@ -1,28 +1,24 @@
 ---
-- name: Verify the hosts
-  hosts: servers
+- name: Verify the recovered key and the vault
+  hosts: mail1
   gather_facts: false
-  vars:
-    certtool: certtool
-    file_owner: "{{ lookup('ansible.builtin.pipe', 'id -un') }}"
-    file_group: "{{ lookup('ansible.builtin.pipe', 'id -gn') }}"
+  roles: [keyops.lifecycle.testing]
   tasks:
-    - name: Judge the keys
-      ansible.builtin.include_tasks: ../shared/verify_keys.yml
+    - name: Decrypt the message with openssl
+      ansible.builtin.command:
+        cmd: openssl cms -decrypt -in message.p7m -inkey mail.key -recip mail.pem
+        chdir: "{{ keys_folder }}"
+      register: decrypted
+      changed_when: false
 
-- name: Verify the certificate requests
-  ansible.builtin.import_playbook: ../shared/verify_requests.yml
+    - name: List the archived keys
+      keyops.lifecycle.key_archive_info:
+        vault: "{{ keyops_vault }}"
+      register: archived
 
-- name: Verify the vault
-  ansible.builtin.import_playbook: ../shared/verify_vault.yml
-
-- name: Verify the vault's file
-  ansible.builtin.import_playbook: ../shared/verify_vault_file.yml
-
-- name: Audit and report
-  ansible.builtin.import_playbook: keyops.lifecycle.audit
-  vars:
-    keyops_hosts: servers
-    keyops_audit_paths: ["{{ keys_folder }}"]
-    keyops_audit_dir: "{{ scenario_folder }}/audit"
-    keyops_audit_fail_at: critical
+    - name: Check that the message is readable, and that the signing key is not archived
+      ansible.builtin.assert:
+        that:
+          - decrypted.stdout == message
+          - archived.results | map(attribute='place') | list == [keys_folder ~ '/mail.key']
+        quiet: true

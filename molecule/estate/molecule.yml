@@ -1,13 +1,6 @@
 ---
 # A host that already runs nginx, haproxy and Tomcat: adopt, provision, audit, rotate. Needs root on this machine.
 # Run it through `make molecule-estate`, or one step of it with `tests/tools/with-env molecule converge -s estate`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: host1
 ansible:
@@ -33,5 +26,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

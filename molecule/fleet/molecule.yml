@@ -1,13 +1,6 @@
 ---
 # The main job on three SSH hosts with a vault of three OpenBao servers, each duty with its own credential. Needs root.
 # Run it through `make molecule-fleet`, or one step with `tests/tools/with-env molecule converge -s fleet`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: host1
   - name: host2
@@ -35,5 +28,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

@@ -1,13 +1,6 @@
 ---
 # Keys in SoftHSM2 tokens on two SSH hosts, archived from the token and recovered into a new one. Needs root on this machine.
 # Run it through `make molecule-hsm`, or one step of it with `tests/tools/with-env molecule converge -s hsm`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: host1
   - name: host2
@@ -36,5 +29,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

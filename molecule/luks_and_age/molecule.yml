@@ -1,13 +1,6 @@
 ---
 # A host with a LUKS volume and age backups is lost, and a quorum recovers both keys to another host. Needs root.
 # Run it through `make molecule-luks-and-age`. The vault is OpenBao, or SQLite with KEYOPS_TEST_BACKEND=sqlite.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: host1
   - name: host2
@@ -33,5 +26,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

@@ -2,13 +2,6 @@
 # An archive that outlives its people, on this machine and without root: three generations of agents, a host that is long
 # gone, and at the end an escrow agency alone. Run it through `make molecule-ten-years`, or one step of it with
 # `tests/tools/with-env molecule converge -s ten_years`.
-prerun: false  # it would install a copy of the collection
-dependency:
-  enabled: false
-driver:
-  name: default
-  options:
-    managed: true
 platforms:
   - name: mail1
   - name: files1
@@ -31,5 +24,3 @@ scenario:
     - side_effect
     - verify
     - destroy
-verifier:
-  name: ansible

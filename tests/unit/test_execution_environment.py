@@ -18,6 +18,9 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ansible_collections.keyops.lifecycle.plugins.doc_fragments.vault import ModuleDocFragment
 
+pytestmark = pytest.mark.system
+
+
 ROOT = Path(__file__).parents[2]
 
 

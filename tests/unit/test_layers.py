@@ -14,6 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 import yaml
 
 PLUGINS = Path(__file__).parents[2] / "plugins"
@@ -114,6 +115,7 @@ def own(path: Path) -> list[str]:
     return [name[len(PREFIX) :] for name in imported(path) if name.startswith(PREFIX)]
 
 
+@pytest.mark.system
 def test_imports_point_one_way() -> None:
     assert len(files()) > 500
     for path in files():

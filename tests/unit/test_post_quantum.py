@@ -39,6 +39,7 @@ def read_public_key(data):
     return openssl("pkey", "-passin", f"pass:{PASSPHRASE}", "-pubout", "-outform", "DER", data=data)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 def test_openssl_reads_a_generated_key(name):
     usage = "signature" if "dsa" in name else "key_transport"
@@ -49,6 +50,7 @@ def test_openssl_reads_a_generated_key(name):
     assert key_file.read_facts(content).bound_usage == usage
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("options", [[], ["-outform", "DER"], ["-aes256", "-pass", f"pass:{PASSPHRASE}"]])
 def test_the_default_form_of_openssl_is_reduced_to_the_seed(name, options):
@@ -60,12 +62,14 @@ def test_the_default_form_of_openssl_is_reduced_to_the_seed(name, options):
     assert len(key.pkcs8) < 100
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 def test_a_key_without_a_seed_is_named(name):
     with pytest.raises(KeyUnreadable, match=f"{name} key is in the expanded form without a seed"):
         key_file.read_facts(generate_in_form(name, "priv-only"))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("position", [0, -1])
 def test_a_seed_that_differs_from_the_expanded_key_is_refused(name, position):
@@ -78,6 +82,7 @@ def test_a_seed_that_differs_from_the_expanded_key_is_refused(name, position):
         key_file.read_facts(pkcs8.encode(replace(info, key=mixed)))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", ["ml-dsa-44", "ml-kem-768"])
 @pytest.mark.parametrize("octets", ["", "8000", "800100", "3000", "3006020100020100", "0500"])
 def test_malformed_keys_are_unreadable(name, octets):
@@ -86,6 +91,7 @@ def test_malformed_keys_are_unreadable(name, octets):
         key_file.load(pkcs8.encode(replace(info, key=bytes.fromhex(octets))))
 
 
+@pytest.mark.system
 def test_openssl_answers_the_challenge_as_the_format_says(tmp_path):
     (key,) = generate([("ml-kem-768", "key_transport")])
     path = tmp_path / "key.pem"

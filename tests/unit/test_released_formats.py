@@ -17,6 +17,9 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.system
+
+
 RELEASED = Path(__file__).parents[1] / "released"
 #: These releases precede tests/released/state.
 WITHOUT_STATE = {"a03f6f0", "0a87812"}

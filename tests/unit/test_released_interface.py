@@ -17,6 +17,9 @@ import click
 import pytest
 from harness.interface import describe, describe_command
 
+pytestmark = pytest.mark.system
+
+
 CHECKOUT = Path(__file__).parents[2]
 #: What differs from a03f6f0 by intent: a play gets what it got, or what it should have got.
 _MODE = "a new file gets the released default; a file that exists keeps the access that somebody gave it"

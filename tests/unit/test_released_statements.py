@@ -25,6 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, survey
 
+pytestmark = pytest.mark.system
+
+
 ARCHIVES = sorted(Path(__file__).parents[1].glob("released/statements/*.tar.xz"))
 
 

@@ -282,6 +282,7 @@ def _list_safe() -> set[tuple[str, str]]:
     return {(file, function) for file, functions in SAFE.items() for function in functions}
 
 
+@pytest.mark.system
 def test_code_that_destroys_is_in_key_removal_or_has_a_reason():
     outside = {(file, scope) for file, scope in _find_destructive() if file != KEY_REMOVAL}
     assert sorted(outside - _list_safe()) == []

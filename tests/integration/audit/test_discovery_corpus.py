@@ -4,7 +4,7 @@
 
 """Key and certificate files of cryptography-vectors: what the search says beside what openssl says.
 
-`make test` takes some of the files, `make soak` all.
+A normal run takes some of the files, `make soak` all.
 """
 
 from __future__ import annotations

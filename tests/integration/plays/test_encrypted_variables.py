@@ -86,7 +86,7 @@ def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     key.unlink()
     output = play(site, "request", host="mail1", reason="disk failed", agent_files=letters)
     request_id = json.loads((site / "state/keyops-controller/ids.jsonl").read_text())["request_id"]
-    assert request_id not in output, "this test requires ansible-core 2.22 or later (make unit)"
+    assert request_id not in output, "this test requires ansible-core 2.22 or later (make unit-system)"
     assert re.search(r"masks part of request_id .*/state/keyops-controller/ids.jsonl", output)
     for agent in ("anna", "ben"):
         (file,) = letters.glob(f"*-{agent}.request")

@@ -8,7 +8,7 @@ After each kill, seen from outside: every key is whole and certified, the old on
 before its archive is there, and no old one that decrypts is lost. Then the same order is given again and finishes the
 rotation, once: no key is rotated twice, the services have been told, and a third run has nothing to do.
 
-`make test` takes some of the moments; most kills are in one process.
+A normal run takes some of the moments; most kills are in one process.
 """
 
 from __future__ import annotations

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -16,6 +17,7 @@ BUILD = Path(__file__).resolve().parents[3] / ".build"
 
 def find(version: str) -> Path:
     """Return the path of ``openssl`` in a version such as ``3.5``, and install it from conda-forge if necessary."""
+    assert "KEYOPS_PYPI_ONLY" not in os.environ, "`make test` uses nothing from conda-forge: mark this test `system`"
     directory = BUILD / f"openssl-{version}"
     program = directory / "bin/openssl"
     if not (directory / ".installed").exists():

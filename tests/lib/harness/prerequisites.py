@@ -163,7 +163,7 @@ def _has_masking_ansible() -> bool:
 _OTHER_PREREQUISITES = {
     "ansible-core-2.22": Prerequisite(
         "ansible-core 2.22, which needs Python 3.13",
-        f"put python3.14 on the PATH, or {_FROM_CONDA_FORGE}; then run `make unit`",
+        f"put python3.14 on the PATH, or {_FROM_CONDA_FORGE}; then run `make unit-system`",
         _has_masking_ansible,
     ),
     "root": Prerequisite("root", "run the tests as root", _is_root),
@@ -242,21 +242,18 @@ def summarize_left_out(records: Iterable[str]) -> str:
     Each record is a line with kind, name and reason, separated by tabs. A test that several stages skipped counts once.
     """
     stages: dict[str, list[str]] = defaultdict(list)
-    test_files: dict[str, Counter[str]] = defaultdict(Counter)
+    test_counts: Counter[str] = Counter()
     for record in sorted(set(records)):
         kind, name, reason = record.split("\t")
         if kind == "stage":
-            stages[reason].append(name)
+            stages[reason].append(f"stage {name}")
         else:
-            test_files[reason][name.partition("::")[0]] += 1
+            test_counts[reason] += 1
 
     lines = []
-    for reason in sorted(stages.keys() | test_files.keys()):
-        lines.append(reason)
-        for stage in stages[reason]:
-            lines.append(f"    stage {stage}")
-        if test_files[reason]:
-            lines.append(f"    {sum(test_files[reason].values())} test(s):")
-        for path, count in test_files[reason].items():
-            lines.append(f"    {count:6} in {path}")
+    for reason in sorted(stages.keys() | test_counts.keys()):
+        left_out = stages[reason]
+        if test_counts[reason]:
+            left_out.append(f"{test_counts[reason]} test(s)")
+        lines.append(f"Left out: {', '.join(left_out)}. {reason}")
     return "\n".join(lines) or "Nothing was left out."

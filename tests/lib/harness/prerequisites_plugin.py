@@ -18,7 +18,7 @@ import pytest
 from harness import prerequisites
 
 _SHELLS = ("bash", "sh", "/bin/sh")
-#: No pytest test starts these, and `make test` does not install them.
+#: No pytest test starts these, so a shell command that mentions one needs no check.
 _SOAK_PACKAGES = ("e2fsprogs", "qemu-system-x86")
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Repetition counts for randomized tests (kills at random times, fuzzing): low in ``make test``, high in ``make soak``.
+"""Repetition counts for randomized tests (kills at random times, fuzzing): normally low, high in ``make soak``.
 
 A finite set of cases is never sampled. The seed is fixed, so every commit draws the same inputs. KEYOPS_SEED overrides
 the seed, and ``make soak`` sets that variable to a new value.

@@ -70,6 +70,7 @@ def list_keys(folder):
     return [{"key": f"{folder}/login.key", "usage": "signature", "algorithm": "ec-p256"}]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("strict", [False, True])
 def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: Path, strict: bool) -> None:
     hosts = {"a": {"keyops_keys": list_keys(tmp_path)}, "b": {"keyops_key": list_keys(tmp_path)}}
@@ -78,6 +79,7 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
     assert (status == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
     hosts = {"a": {}, "b": {"keyops_strict": True, "keyops_polcy": "default"}}
@@ -86,6 +88,7 @@ def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Pa
     assert "the keys" not in text and not (tmp_path / "login.key").exists()  # no task of the role has run
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize(("name", "value"), [("strict", "ture"), ("on_refusal", "ignore")])
 def test_a_wrong_value_is_refused_before_any_change(tmp_path: Path, playbook: str, name: str, value: str) -> None:
@@ -101,6 +104,7 @@ def test_a_playbook_without_work_names_the_mistyped_variable(tmp_path: Path) -> 
     assert "keyops_key (a): keyops.lifecycle has no such variable; did you mean keyops_keys?" in text
 
 
+@pytest.mark.system
 def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> None:
     (tmp_path / "policy.yml").write_text("# nothing yet\n")
     key = {"key": f"{tmp_path}/a.key", "usage": "signature", "algorithm": "ec-p256"}

@@ -19,6 +19,9 @@ import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.post_quantum import MINIMUM_VERSION
 
+pytestmark = pytest.mark.system
+
+
 CHECKOUT = Path(__file__).resolve().parents[3]
 MANAGER = """
 import json

@@ -19,6 +19,9 @@ from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault
     ScriptedServer,
 )
 
+pytestmark = pytest.mark.system
+
+
 DAY = 86400
 ENDS_SOON = 77
 

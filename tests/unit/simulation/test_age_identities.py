@@ -121,6 +121,7 @@ def _fleet(simulation, monkeypatch):
     return Fleet(simulation)
 
 
+@pytest.mark.system
 def test_old_data_opens_after_a_rotation_and_the_loss_of_the_host(fleet):
     fleet.item.update(mode="0640", restart=["gateway"], key_owner="backups")
     assert not re.search(r"age1\w{58}", fleet.run("provision", check_mode=True).output)
@@ -153,6 +154,7 @@ def test_a_later_play_reads_the_recipients(fleet, tmp_path):
     assert ",".join(fleet.recipients) in fleet.run(str(tmp_path / "site"), path=str(fleet.path)).screen
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("index", [0, 1])
 def test_one_lost_identity_returns_to_its_position(fleet, index):
     secrets = fleet.adopt(2)
@@ -367,6 +369,8 @@ def prepare_generation(_fleet):
     return Run("provision"), 1
 
 
+@pytest.mark.system
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("kind", ["kill", "second_run"])
 @pytest.mark.parametrize("prepare", [prepare_generation, prepare_rotation, prepare_retention, prepare_recovery])
 def test_a_run_is_interrupted_at_every_point(fleet, tmp_path, prepare, kind):

@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 from unittest import mock
 
+import pytest
 from auditing.cbom_reader import Cbom
 from harness.ordinary_user import drop_unreadable_ssh_findings
 from issuers.declared_ca import declare_root_ca
@@ -54,6 +55,7 @@ def audit(world):
     return outcome, Cbom((directory / "cbom.json").read_text())
 
 
+@pytest.mark.system
 def test_no_finding_before_and_after_a_rotation(simulation):
     world = simulation.world
     provision_fleet(world)
@@ -92,6 +94,7 @@ def find_policy_violation(world, **variables):
     return finding
 
 
+@pytest.mark.system
 def test_the_requester_key_is_migrated_as_its_finding_says(simulation):
     world = simulation.world
     provision_fleet(world)

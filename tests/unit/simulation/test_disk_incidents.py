@@ -7,6 +7,7 @@
 import contextlib
 import shutil
 
+import pytest
 from luks import luks_images
 from simulation.player import modules
 
@@ -19,6 +20,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+pytestmark = pytest.mark.system
 
 
 def report_theft(site, succeeds=True, **variables):

@@ -91,6 +91,7 @@ def _server(world):
     return server
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "archive"])
 def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
     server = Server(world)
@@ -113,6 +114,7 @@ def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
     assert VaultContents(world.vault_path).objects == objects
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize("key_names", [("backup",), ("api",), ()])
 def test_a_repeated_run_calls_the_host_once(world, playbook, key_names):
@@ -141,6 +143,7 @@ def convert_key(server):
     cryptsetup("luksConvertKey", *FAST, "--key-slot=1", "--key-file=-", server.image, stdin=server.read_key())
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("invalidate", "problem", "slot_count"),
     [
@@ -196,6 +199,7 @@ def test_a_renamed_device_keeps_its_key(server):
     assert server.note.device == server.item["device"]
 
 
+@pytest.mark.system
 def test_a_clone_gets_its_own_key_and_keeps_the_inherited_slot(server):
     clone = Server(server.world)
     shutil.copy(server.image, clone.image)
@@ -218,6 +222,7 @@ def test_a_volume_without_an_item_is_still_checked(server, playbook, others):
     assert server.note.state == "stale"
 
 
+@pytest.mark.system
 def test_a_clone_on_the_same_host_needs_its_own_uuid(server):
     copy = shutil.copy(server.image, server.world.directory / "copy.img")
     server.host.variables["keyops_disks"].insert(0, {**server.item, "device": str(copy)})
@@ -226,6 +231,7 @@ def test_a_clone_on_the_same_host_needs_its_own_uuid(server):
     assert server.succeed().changed
 
 
+@pytest.mark.system
 def test_only_rotate_replaces_a_released_key_even_after_the_header_is_restored(server):
     old_key = server.read_key()
     backup = server.image.read_bytes()
@@ -241,6 +247,7 @@ def test_only_rotate_replaces_a_released_key_even_after_the_header_is_restored(s
     assert not server.succeed("rotate").changed
 
 
+@pytest.mark.system
 def test_another_owner_gets_another_key(server):
     old_key = server.read_key()
     assert server.succeed(keyops_key_owner="storage").changed
@@ -268,6 +275,7 @@ def test_a_forged_note_removes_no_passphrase(server):
     server.refuse("no token in the header confirms")
 
 
+@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("options", "text"),
     [
@@ -290,6 +298,7 @@ def test_a_mistake_archives_nothing(world, options, text):
     assert not VaultContents(world.vault_path).records
 
 
+@pytest.mark.system
 def test_luks1_blocks_neither_keys_nor_other_disks(world):
     server = Server(world, "backup")
     old = shutil.copy(server.image, world.directory / "old.img")
@@ -302,6 +311,7 @@ def test_luks1_blocks_neither_keys_nor_other_disks(world):
     server.succeed()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", ["kill", "second_run"])
 def test_a_replacement_survives_a_fault_at_every_point(server, kind):
     for number in itertools.count(1):
@@ -323,6 +333,7 @@ def test_a_replacement_survives_a_fault_at_every_point(server, kind):
     assert number > 5
 
 
+@pytest.mark.system
 @pytest.mark.needs("cryptsetup-bin")
 def test_the_remedies_protect_a_spoiled_volume_and_its_clone():
     commands = history.parse("""

@@ -9,6 +9,9 @@ from pathlib import Path
 import pytest
 from simulation import history
 
+pytestmark = pytest.mark.system
+
+
 FILES = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
 
 

@@ -83,6 +83,7 @@ def assert_decrypts(sender_view, receiver):
     assert subprocess.check_output(decrypt, input=message) == b"hello"
 
 
+@pytest.mark.system
 def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     first = add_server(simulation)
     second = add_server(simulation)
@@ -104,6 +105,7 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     run(simulation, "audit")
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("end", ["retired", "expired", "revoked", "removed", "readdressed"])
 def test_the_warning_of_separate_runs_ends(simulation, end):
     simulation.world.is_ca_on_controller = end != "retired"
@@ -141,6 +143,7 @@ def test_signing_keys_may_differ(simulation):
     assert WARNING not in run(simulation, "provision").screen
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("is_ca_on_controller", [True, False])
 def test_sharers_have_one_certificate_through_renewals(simulation, is_ca_on_controller):
     simulation.world.is_ca_on_controller = is_ca_on_controller
@@ -192,6 +195,7 @@ def test_the_only_host_of_a_key_gets_a_new_certificate(simulation):
     assert read_certificate(host) != previous
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("flaw", ["expired", "revoked", "subject", "issuer", "signature", "damaged"])
 def test_an_unsuitable_certificate_is_not_taken(simulation, flaw):
     use_root_ca(simulation.world.authority)
@@ -238,6 +242,7 @@ def store_claim(simulation, der):
         vault.create({path[:-1] + "2": note})
 
 
+@pytest.mark.system
 def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
     world = simulation.world
     first = add_server(simulation)

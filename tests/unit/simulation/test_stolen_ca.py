@@ -14,6 +14,8 @@ from key_files.post_quantum_files import compute_key_id, openssl
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+pytestmark = pytest.mark.system
+
 
 def play(world, playbook, **variables):
     with mock.patch.dict(os.environ, world.build_environment()):

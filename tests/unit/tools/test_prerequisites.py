@@ -85,6 +85,7 @@ def machine(tmp_path):
     return Machine(tmp_path)
 
 
+@pytest.mark.system
 def test_only_a_missing_prerequisite_leaves_a_test_out(machine):
     assert machine.list_failing_tests() == FAILING
     assert machine.records.read_text().splitlines() == [f"test\ttest_it.py::{name}\t{NO_ZSTD}" for name in LEFT_OUT]
@@ -103,7 +104,8 @@ def test_a_stage_that_can_run_keeps_its_exit_status(machine, status):
 def test_a_stage_is_left_out(machine):
     assert machine.needs("first", "sqlite3", "zstd", "--", "sqlite3", "1").returncode == 0
     assert machine.needs("second", "zstd").returncode == prerequisites.UNAVAILABLE
-    assert machine.needs("--summary", machine.records).stdout == f"{NO_ZSTD}\n    stage first\n    stage second\n"
+    records = machine.records.read_text().splitlines()
+    assert prerequisites.summarize_left_out(records) == f"Left out: stage first, stage second. {NO_ZSTD}"
 
 
 @pytest.mark.parametrize("variables", STRICT)
@@ -116,7 +118,7 @@ def test_no_stage_is_left_out_if_everything_is_required(machine, variables):
 def test_the_summary_counts_each_test_once():
     records = ["test\ta.py::one\tA", "test\ta.py::two\tA", "test\ta.py::one\tA", "test\tb.py::one\tA", "stage\tx\tB"]
     lines = prerequisites.summarize_left_out(records).splitlines()
-    assert [line.strip() for line in lines] == ["A", "3 test(s):", "2 in a.py", "1 in b.py", "B", "stage x"]
+    assert lines == ["Left out: 3 test(s). A", "Left out: stage x. B"]
     assert prerequisites.summarize_left_out([]) == "Nothing was left out."
 
 

@@ -10,6 +10,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 
 #: In a process of its own, so that nothing is loaded yet; Cryptodome and pkcs11 are loaded where they are needed.
@@ -22,6 +24,7 @@ _errors.require_libraries()
 """
 
 
+@pytest.mark.system
 def test_no_file_wants_more_than_this_library_has() -> None:
     folder = Path(_errors.__file__).parent
     names = [".".join(path.relative_to(folder).with_suffix("").parts) for path in sorted(folder.rglob("*.py"))]

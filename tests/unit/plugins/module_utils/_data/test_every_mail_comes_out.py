@@ -26,6 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import stre
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:

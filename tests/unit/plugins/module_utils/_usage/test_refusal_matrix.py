@@ -620,6 +620,7 @@ POST_QUANTUM = [
 ]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("row", POST_QUANTUM, ids=lambda row: row.name)
 def test_post_quantum_keys(workshop, row: Row) -> None:
     try:

@@ -12,6 +12,8 @@ import sys
 import zipfile
 from pathlib import Path
 
+import pytest
+
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import insert_importer
 
 SCRIPT = """
@@ -50,6 +52,7 @@ def test_a_script_of_an_unknown_form_is_not_changed() -> None:
     assert insert_importer(b"main()\n") == b"main()\n"
 
 
+@pytest.mark.system
 def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path) -> None:
     interpreter = tmp_path / "python"
     interpreter.write_text(f'#!/bin/sh\ntee {tmp_path}/script | {sys.executable} "$@"\n')

@@ -169,6 +169,8 @@ MODULES = (
 )
 
 
+@pytest.mark.system(except_first=2)
+@pytest.mark.full(except_first=15)
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("use", MODULES)
 def test_every_module_takes_every_form(

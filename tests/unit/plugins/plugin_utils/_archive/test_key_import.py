@@ -88,6 +88,7 @@ def office(scene: story.Scene) -> Office:
     return Office(scene, host, old_archive.Archive(host.folder / "old"))
 
 
+@pytest.mark.system
 def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(key_import, "BATCH", 8)
     monkeypatch.setattr(flow, "_AT_ONCE", 2)
@@ -113,6 +114,7 @@ def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, mo
     assert not any(row[2] in json.dumps([replies, result]) for row in office.archive.rows)
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("where", ["with the key", "alone in PKCS#12", "in a PEM file", "in clear, wrong password"])
 def test_a_certificate_anywhere_in_the_archive_refuses_the_key(
     office: Office, where: str, monkeypatch: pytest.MonkeyPatch
@@ -158,6 +160,7 @@ def test_every_key_of_a_file_is_taken_and_marks_count_in_every_copy(office: Offi
     assert set(office.owners()) == {keys[0].key_id, keys[1].key_id}
 
 
+@pytest.mark.system
 def test_several_keys_with_certificates_under_rc2(office: Office, tmp_path: Path) -> None:
     """As Java 8 wrote its keystores."""
     keys = [office.add(f"{number}.p12", "-name", f"key{number}", password="secret") for number in range(2)]
@@ -172,6 +175,7 @@ def test_several_keys_with_certificates_under_rc2(office: Office, tmp_path: Path
     assert set(office.owners()) == {key.key_id for key in keys}
 
 
+@pytest.mark.system
 def test_owners(office: Office) -> None:
     upn = x509.OtherName(x509.ObjectIdentifier("1.3.6.1.4.1.311.20.2.3"), der.write(0x0C, b"Ben@corp.example"))
     keys = [generate_key() for _number in range(7)]

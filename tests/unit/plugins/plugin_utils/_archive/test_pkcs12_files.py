@@ -279,6 +279,8 @@ def _derive_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Derivation, "_hash_repeatedly", compute_once)
 
 
+@pytest.mark.system
+@pytest.mark.full(except_first=1)
 @pytest.mark.usefixtures("_derive_once")
 @pytest.mark.parametrize("cipher", ["3des-pkcs12", "rc2-40", "arcfour"])
 def test_no_password_as_windows_writes_it(scene: story.Scene, cipher: str) -> None:

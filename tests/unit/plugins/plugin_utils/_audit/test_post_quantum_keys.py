@@ -18,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Al
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
 
+pytestmark = pytest.mark.system
+
+
 PASSPHRASE = "made for this test"
 CONTAINERS = ("pem", "der", "encrypted", "pkcs12")
 

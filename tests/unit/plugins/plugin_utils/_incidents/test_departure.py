@@ -76,6 +76,7 @@ def for_mail(*addresses):
     return {"subject_alt_name": [f"email:{name}" for name in addresses], "extended_key_usage": ["emailProtection"]}
 
 
+@pytest.mark.system
 def test_every_certificate_is_revoked_none_is_renewed_and_the_archive_remains(station):
     mail = station.add("decrypt", "key_agreement", key_owner=ALICE)
     signing = station.add("sign", key_owner=ALICE)

@@ -29,6 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SigningOnlyTypeRefused,
 )
 
+pytestmark = pytest.mark.system
+
+
 PASSWORD = "a password of tests"
 PASSIN = ("-passin", f"pass:{PASSWORD}")
 

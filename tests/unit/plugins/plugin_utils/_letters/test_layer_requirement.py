@@ -32,6 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vau
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(name="firm")
 def _firm(people, tmp_path):
@@ -156,6 +158,7 @@ def test_a_request_without_a_key_for_the_layer_is_not_approved(firm):
     assert_protected(firm)
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize(
     ("members", "options", "cause", "unprepared"),
     [

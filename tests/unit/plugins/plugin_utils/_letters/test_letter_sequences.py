@@ -16,6 +16,7 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
+import pytest
 from agents import company
 from agents.post import Post
 from harness import soak
@@ -124,6 +125,7 @@ class Correspondence(RuleBasedStateMachine):
         shutil.rmtree(firm.directory)
 
 
+@pytest.mark.full
 def test_it_converges_or_says_who_is_awaited(people, tmp_path):
     limits = settings(
         max_examples=soak.times(8, 60),

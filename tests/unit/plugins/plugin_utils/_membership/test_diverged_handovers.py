@@ -77,6 +77,7 @@ class Change:
         assert path.read_bytes() == content
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("merges_first", [True, False])
 @pytest.mark.parametrize("procedure", ["hand_over", "repair", "reshare"])
 def test_shares_of_a_lost_revision_do_not_enter_the_one_with_its_number(tmp_path, procedure, merges_first):
@@ -114,6 +115,7 @@ def test_statements_for_revisions_in_the_backup_are_merged(tmp_path, procedure):
     assert [row["state"] for row in change.complete()["results"]] == ["completed"] * 2
 
 
+@pytest.mark.system
 def test_a_resharing_is_not_merged_in_part(tmp_path):
     """Each new agent signs a takeover for each handover, but releases the shares of both in one statement."""
     change = Change(tmp_path, "reshare")

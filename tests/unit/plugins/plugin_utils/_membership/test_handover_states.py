@@ -82,6 +82,7 @@ def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_
     assert "dora" not in list_agents(firm)
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("run", [archive, provision])
 def test_a_pending_handover_gives_a_warning_whose_remedy_works(firm, officer, pending, run):
     warnings = join_lines(run(firm)["warnings"])

@@ -24,6 +24,7 @@ def read_remedy(completed):
     return completed["msg"]
 
 
+@pytest.mark.system
 def test_each_state_of_a_new_group(office):
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group([berta, carl, dora], 2)

@@ -123,6 +123,7 @@ def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc
     assert (item["certificate"], item["chain"]) == (str(pair.certificate), f"{etc}/chain.pem") and "leaf" not in item
 
 
+@pytest.mark.system
 def test_keystores_that_provision_would_refuse(etc, tmp_path):
     for name, extensions, more in (
         ("mail", ["keyUsage=keyAgreement"], []),
@@ -146,6 +147,7 @@ def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_pat
     assert item["rotation_dir"] == os.path.dirname(item["request"]["path"]) != str(etc)
 
 
+@pytest.mark.system
 def test_keystores_and_passwords(etc):
     secret = "not the default"
     add_to_keystore(etc / "app.p12")
@@ -330,6 +332,7 @@ def test_check_mode_repetition_and_edits(etc):
         adopt(etc)
 
 
+@pytest.mark.system
 def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path):
     issue(etc / "public", *TLS).key.chmod(0o644)
     issue(etc / "private", *TLS).key.chmod(0o640)

@@ -18,6 +18,7 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
+import pytest
 from agents import company
 from harness import soak
 from hypothesis import HealthCheck, seed, settings
@@ -239,6 +240,7 @@ class Life(RuleBasedStateMachine):
         return self.run.recovered[state]
 
 
+@pytest.mark.full
 def test_the_status_is_true_after_every_step(tmp_path, monkeypatch):
     run = Run(tmp_path)
     reached = run.reached

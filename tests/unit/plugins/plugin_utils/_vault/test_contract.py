@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from vaults.vault_contract import VaultContract
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from vaults.vault_contract import VaultContract
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 

@@ -86,6 +86,7 @@ def order(settings: dict, *extensions: str, count: int = 1, replaces: str | None
     return run_module("acme_order", acme=settings, orders=[{"request": csr, "replaces": replaces}] * count)
 
 
+@pytest.mark.system
 def test_bad_nonces_and_pauses_are_outlasted(server: Script, settings: dict, slept: list[float]) -> None:
     date = email.utils.formatdate(time.time() + 60, usegmt=True)
     busy = [problem(429, "rateLimited", 7), problem(502, ""), problem(503, "", "soon"), problem(503, "", date)]
@@ -95,6 +96,7 @@ def test_bad_nonces_and_pauses_are_outlasted(server: Script, settings: dict, sle
     assert slept[:3] == [7, 0.5, 1] and 1 < slept[3] <= 60
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("answer", "error", "attempts"),
     [
@@ -116,6 +118,7 @@ def test_failures_are_bounded(server: Script, settings: dict, answer: tuple, err
     assert len(server.list_payloads("/newOrder")) == attempts and not server.list_payloads("/order")
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("token", ["../" * 9 + "etc/passwd", "t" * 43 + "\n", "short", "t" * 300, None, ["t" * 43]])
 def test_a_token_is_not_a_path(server: Script, settings: dict, token: object) -> None:
     server.answers["/authz"][0][1]["challenges"][0]["token"] = token
@@ -127,12 +130,14 @@ def test_only_ordered_names_are_validated(server: Script, settings: dict) -> Non
     assert order(settings, "subjectAltName=DNS:other.example.com")["error_class"] == "FormatError"
 
 
+@pytest.mark.system
 def test_a_validation_that_never_ends(server: Script, settings: dict, slept: list[float]) -> None:
     server.answers["/authz"][0][2]["Retry-After"] = 50
     result = run_module("acme_certificates", acme=settings, orders=order(settings)["results"])
     assert result["error_class"] == "IssuerUnavailable" and slept[:2] == [50, 50] and sum(slept) <= 120
 
 
+@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     "extensions",
     [
@@ -180,6 +185,7 @@ def test_wrong_options(server: Script, settings: dict, tmp_path: Path, monkeypat
     assert not server.seen
 
 
+@pytest.mark.system
 def test_the_replaced_certificate_is_named_where_that_works(server: Script, settings: dict) -> None:
     order(settings, replaces="a.b")
     server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
@@ -218,6 +224,7 @@ def test_a_refused_reason_is_omitted_and_reported(server: Script, settings: dict
     assert result["changed"] and f"{leaf.serial_number:x} was revoked without a reason" in result["warnings"][0]
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("refusals", [[problem(500, "serverInternal")] * 3, [problem(429, "rateLimited", 3600)]])
 def test_a_failed_revocation_does_not_stop_the_next(
     server: Script, settings: dict, leaf: x509.Certificate, refusals: list[tuple]
@@ -236,6 +243,7 @@ def test_no_delay_prevents_a_revocation(server: Script, settings: dict, leaf: x5
     assert revoke(settings, leaf)["results"][0]["state"] == "revoked"
 
 
+@pytest.mark.system
 def test_only_an_unreachable_server_stops_everything(
     server: Script, settings: dict, leaf: x509.Certificate, slept: list[float]
 ) -> None:
@@ -250,6 +258,7 @@ def test_only_an_unreachable_server_stops_everything(
     assert [row["state"] for row in rows] == ["failed"] * 3 and sum(slept) == 7.5
 
 
+@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     "answer",
     [
@@ -294,6 +303,7 @@ def test_a_rate_limit_concerns_one_set_of_names(server: Script, settings: dict, 
     assert other["url"] and len(server.list_payloads("/newOrder")) == 2
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("asked", "obeyed"), [(122400, 122400), (10**30, 7 * 86400)])
 def test_a_long_delay_is_obeyed_across_runs(
     server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch, asked: int, obeyed: int
@@ -313,6 +323,7 @@ def test_a_long_delay_is_obeyed_across_runs(
     assert "failed" not in order_after(-7 * 86400), "it was stored while the clock was wrong"
 
 
+@pytest.mark.system
 def test_a_delay_ends_with_its_file_and_concerns_one_server(server: Script, settings: dict) -> None:
     server.answers["/newOrder"].insert(0, problem(429, "rateLimited", 3600))
     message = order(settings)["msg"]
@@ -368,6 +379,7 @@ def build_authorization(server: Script, status: str = "pending", **challenge: ob
     return {**first, "status": status, "challenges": [{**first["challenges"][0], **challenge}]}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("status", "error", "waits"),
     [
@@ -412,6 +424,7 @@ def test_a_huge_estimate_of_a_pending_authorization_is_ignored(server: Script, s
     assert not known_heads.get_state_directory().exists()
 
 
+@pytest.mark.system
 def test_an_unusable_alternate_chain_loses_no_certificate(
     server: Script, settings: dict, leaf: x509.Certificate
 ) -> None:
@@ -442,6 +455,7 @@ def test_a_profile_must_be_offered(server: Script, settings: dict) -> None:
     assert [payload["profile"] for payload in server.list_payloads("/newOrder")] == ["shortlived"] * 2
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("answers", "have_details"),
     [
@@ -469,6 +483,7 @@ def test_both_refusals_of_a_look_up_are_reported(server: Script, settings: dict)
     assert "unauthorized" in message and "externalAccountRequired" in message
 
 
+@pytest.mark.system
 def test_an_unusable_json_web_key_is_not_quoted(settings: dict, tmp_path: Path) -> None:
     create_csr(tmp_path, "rsa", kind=["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
     key = josepy.JWK.load((tmp_path / "rsa.key").read_bytes())

@@ -1,0 +1,14 @@
+---
+# Molecule merges this into every scenario.
+prerun: false  # it would install a copy of the collection
+dependency:
+  enabled: false
+driver:
+  name: default
+  options:
+    managed: true
+ansible:
+  env:
+    ANSIBLE_COLLECTIONS_PATH: ${MOLECULE_PROJECT_DIRECTORY}/.build/collections  # make setup links the checkout there
+verifier:
+  name: ansible
