@@ -19,8 +19,8 @@ slowest := --durations=25
 newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
-system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host static-system
-full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate story sanity docs
+system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
+full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"

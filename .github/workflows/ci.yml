@@ -27,7 +27,7 @@ jobs:
           - unit-full unit-host-full
           - molecule-fleet molecule-estate molecule-data-recovery
           - molecule-ten-years molecule-local
-          - simulate story
+          - simulate
           - sanity lint
           - dist docs
     uses: ./.github/workflows/make.yml

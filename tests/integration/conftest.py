@@ -10,12 +10,13 @@ import pytest
 
 _LONGEST = [
     "test_openbao_faults",
-    "test_schedule",
-    "test_openbao_privileges",
+    "test_token_life",
     "test_rotation",
-    "test_certificates",
     "test_tutorial",
+    "test_schedule",
     "test_simulation",
+    "test_released_archive",
+    "test_certificates",
 ]
 
 

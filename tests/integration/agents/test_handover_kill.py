@@ -30,6 +30,9 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
+pytestmark = pytest.mark.full
+
+
 KEYS = 6
 
 

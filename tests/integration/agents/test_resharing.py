@@ -16,6 +16,8 @@ from manual.break_glass import Terminal
 from plays import story
 from plays.local_play import Controller
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(name="scene")
 def _scene(tmp_path: Path) -> story.Scene:

@@ -158,6 +158,7 @@ def test_a_kill_at_a_random_moment(rounds: Rounds, name: str, kills: int) -> Non
     kill_at_random(rounds, JOBS[name], soak.times(kills, soaked=50))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("name", "at_least"), [("generating", 12), ("archiving", 8), ("recovering", 27)])
 def test_a_kill_after_each_effect(rounds: Rounds, name: str, at_least: int) -> None:
     """Between two effects lie microseconds that a random moment seldom meets; each effect is on the disk by then."""
@@ -179,6 +180,7 @@ def test_what_a_kill_leaves_is_reported_and_harmless(rounds: Rounds) -> None:
         assert left == (len(KEYS) * 4 if revisions == 1 else 0)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["archiving", "recovering"])
 @pytest.mark.parametrize("victim", ["controller", "all"])
 def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: str, victim: str) -> None:

@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from key_files import old_archive
 from plays import story
 from plays.local_play import OWN_PYTHON, Controller
+
+pytestmark = pytest.mark.full
 
 
 def test_an_old_archive_is_imported_and_an_owner_gets_every_key_back(tmp_path: Path) -> None:

@@ -189,6 +189,7 @@ def test_a_run_evaluates_the_keys_of_a_host_once(fleet):
         assert (fleet.folder / "lookups").read_text() == "\n"
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize(("strategy", "calls"), [("linear", 1), ("free", 3)])
 def test_a_ca_on_another_host_signs_for_all_and_a_refusal_fails_one(fleet, strategy, calls):
     fleet.add("signer", keyops_keys=[])

@@ -11,6 +11,7 @@ import json
 import shutil
 from functools import partial
 
+import pytest
 from faults.killing import die_after, run_in_child
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import authority, verify_with_openssl
@@ -20,6 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+pytestmark = pytest.mark.full
+
 
 EFFECTS = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove"))
 OPTIONS = {"generate": "private_key", "archive": "key_archive", "request": "csr", "certify": "key_certificate"}

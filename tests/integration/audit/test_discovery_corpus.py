@@ -20,6 +20,9 @@ from auditing import discovering
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+pytestmark = pytest.mark.full
+
+
 VECTORS = Path(cryptography_vectors.__file__).parent
 KINDS = (".pem", ".der", ".key", ".crt", ".p7b", ".p12")
 PASSPHRASE = "password"

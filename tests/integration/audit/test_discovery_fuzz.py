@@ -18,9 +18,13 @@ import time
 from pathlib import Path
 
 import cryptography_vectors
+import pytest
 from auditing import discovering
 from harness import soak
 from key_files.key_material import holds_private_key
+
+pytestmark = pytest.mark.full
+
 
 BATCH = 500
 BATCHES = soak.times(3, soaked=80)

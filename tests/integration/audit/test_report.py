@@ -18,6 +18,9 @@ from auditing.browser import Browser
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
+pytestmark = pytest.mark.full
+
+
 PICTURES = Path(__file__).resolve().parents[3] / ".build" / "report"
 OUTCOME, HISTORY = report_data.build_outcome_and_history(hosts=8, keys=160)
 VIEWS = {"light": (1400, 2200, "light"), "dark": (1400, 2200, "dark"), "narrow": (390, 3000, "light")}

@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 
+import pytest
 from agents import company
 from plays import local_play
 
@@ -48,6 +49,7 @@ def test_the_status_contacts_no_host_and_fails_for_a_key_that_is_not_recoverable
     assert json.loads((tmp_path / "out.json").read_text())["counts"]["not_recoverable"] == 1
 
 
+@pytest.mark.full
 def test_the_audit_waits_for_a_slow_host_under_the_strategy_free(tmp_path):
     slow = tmp_path / "slow-python"
     slow.write_text(f'#!/bin/sh\nsleep 5; exec {sys.executable} "$@"\n')

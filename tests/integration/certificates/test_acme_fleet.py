@@ -11,8 +11,12 @@ import re
 import time
 from pathlib import Path
 
+import pytest
 from issuers.pebble import start_pebble
 from plays.web_fleet import WEBROOT, describe_key, start_web_fleet
+
+pytestmark = pytest.mark.full
+
 
 HOSTS = {"host1": "www.example.com", "host2": "shop.example.com"}
 

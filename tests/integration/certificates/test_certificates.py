@@ -129,6 +129,7 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
         assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
 
 
+@pytest.mark.full
 def test_your_tasks_are_those_of_a_rotation(
     scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
@@ -203,6 +204,7 @@ def test_a_failing_key_or_issuer_stops_no_other(chain: tuple[CaFiles, CaFiles], 
     assert sorted(os.listdir(folder / "certs")) == ["good.pem", "remote1.pem", "remote2.pem"]
 
 
+@pytest.mark.full
 def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine) -> None:
     """The example of the page against openssl's built-in CMP server, which answers with a prepared certificate."""
     root, middle = chain
@@ -232,6 +234,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
     assert not [text for text in (secret, password, *encoded) if text in re.sub(r"\\+n", "", printed + repr(found))]
 
 
+@pytest.mark.full
 def test_a_refused_certificate_is_ordered_once(
     scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:

@@ -7,6 +7,7 @@
 import contextlib
 import datetime
 
+import pytest
 from cryptography import x509
 from issuers.pki_server import start_pki_server
 
@@ -22,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import ce
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+
+pytestmark = pytest.mark.full
 
 
 def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monkeypatch):

@@ -8,11 +8,14 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+import pytest
 from faults.outside import key_id
 from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
 from issuers.pki_server import enable_acme, is_listed, start_pki_server
 from plays import story
 from plays.local_play import Controller
+
+pytestmark = pytest.mark.full
 
 
 def describe_key(folder: Path, name: str) -> dict:

@@ -133,6 +133,7 @@ def test_openssl_verifies_a_csr_with_a_challenge_password(site: Site) -> None:
     assert "verify OK" in site.openssl("req -verify -noout -in scep.csr")
 
 
+@pytest.mark.full
 def test_an_outside_ca_certifies_an_ml_dsa_key(site: Site, tmp_path: Path) -> None:
     """The CA is OpenBao's PKI engine. The name omits that, because it would select the test for other servers, too."""
     with start_pki_server(tmp_path / "pki") as server:

@@ -20,6 +20,8 @@ from plays.local_play import Controller
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import run_role
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(name="cluster")
 def _cluster(tmp_path: Path) -> Iterator[Cluster]:

@@ -9,8 +9,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
 from key_files.post_quantum_files import CertifiedKey, create_ca, create_layered_scene, openssl
 from plays.local_play import Controller
+
+pytestmark = pytest.mark.full
+
 
 CONTENT = b"Content-Type: text/plain\r\n\r\nThe contract is signed.\r\n"
 PASSWORD = "a password of tests"

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 from plays import local_play, story
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:

@@ -24,6 +24,9 @@ from key_files.exporting import PASSWORD, Host, openssl, read_pkcs12
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_summary
 
+pytestmark = pytest.mark.full
+
+
 #: Profile and MAC of every kind of file.
 KINDS = [("modern", "hmac"), ("modern", "pbmac1"), ("windows", "hmac"), ("legacy", "hmac")]
 

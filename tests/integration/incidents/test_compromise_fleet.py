@@ -16,6 +16,9 @@ from plays.web_fleet import CERTIFICATE, KEY, describe_key, start_web_fleet
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import run_role
 
+pytestmark = pytest.mark.full
+
+
 NAME, HOSTS = "www.example.com", ("host1", "host2", "host3")
 
 

@@ -17,11 +17,13 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from plays import story
 
 ROOT = Path(__file__).parents[3]
 
 
+@pytest.mark.full
 def test_the_scenario(tmp_path: Path) -> None:
     role, scenario = tmp_path / "company.mail", tmp_path / "scenario"
     files = re.findall(r"`([\w/]+\.yml)`[^`]*:\n\n```yaml\n(.*?)```", _page(), re.DOTALL)

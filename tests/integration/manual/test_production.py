@@ -23,6 +23,9 @@ from vaults.privileges import run_role
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+pytestmark = pytest.mark.full
+
+
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 PAGE = (DOCS / "how-to/production.md").read_text() + (DOCS / "reference/openbao-operations.md").read_text()
 STEPS = dict(re.findall(r"<!-- step: ([a-z ]+) -->\n```sh\n(.*?)```\n", PAGE, re.DOTALL))

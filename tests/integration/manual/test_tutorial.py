@@ -18,6 +18,9 @@ import pytest
 from manual import tutorial
 from manual.page_shell import Shell
 
+pytestmark = pytest.mark.full
+
+
 CHECKOUT = Path(__file__).resolve().parents[3]
 #: Built by ``make agent``. It has the build backend of the agent's wheel.
 AGENT_ENVIRONMENT = CHECKOUT / ".build/venv-agent"

@@ -48,7 +48,14 @@ def _hashicorp(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.fixture(name="vault", params=["alone, root", "hashicorp, standby, create-only", "three, standby, create-only"])
+@pytest.fixture(
+    name="vault",
+    params=[
+        "alone, root",
+        pytest.param("hashicorp, standby, create-only", marks=pytest.mark.full),
+        "three, standby, create-only",
+    ],
+)
 def _vault(request: pytest.FixtureRequest) -> Iterator[Vault]:
     cluster = request.getfixturevalue(request.param.split(",")[0])
     mount = f"keyops-{secrets.token_hex(4)}"
@@ -116,6 +123,7 @@ def _append(vault: Vault) -> Head:
     return event_log.append(vault, action="test", outcome="success", actor="a", host="h")
 
 
+@pytest.mark.full
 def test_a_vault_in_a_namespace(alone: Cluster) -> None:
     """Login, engine and objects are the namespace's own; the same mount outside it is another vault."""
     alone.root("POST", "sys/namespaces/team", {})

@@ -34,6 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+pytestmark = pytest.mark.full
+
+
 _TEMPLATES = Path(__file__).parents[3] / "roles/vault/templates"
 #: With this policy, every call reads all records, because it may not read the notes about key locations.
 _ARCHIVER_WITHOUT_NOTES = """

@@ -18,6 +18,8 @@ from vaults.openbao_duties import Server
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 
+pytestmark = pytest.mark.full
+
 
 def test_each_side_needs_its_own_credential_and_no_other(tmp_path: Path) -> None:
     scene = story.create_scene(tmp_path)

@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from plays import story
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
+
+pytestmark = pytest.mark.full
 
 
 def test_an_older_archive_is_protected_and_stays_so_when_a_key_comes_back(tmp_path: Path) -> None:

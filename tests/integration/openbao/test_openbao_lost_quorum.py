@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def people(tmp_path_factory):

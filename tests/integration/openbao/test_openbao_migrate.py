@@ -33,6 +33,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 
+pytestmark = pytest.mark.full
+
+
 CHECKOUT = Path(__file__).resolve().parents[3]
 
 #: Objects beside those of the story.

@@ -21,6 +21,8 @@ from vaults.openbao_duties import Server
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:

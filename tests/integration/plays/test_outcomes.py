@@ -60,6 +60,7 @@ def test_mistyped_names_change_nothing(site: Site) -> None:
     assert f"{site.key} {key_id(site.key)[:16]}: rotated" in printed
 
 
+@pytest.mark.full
 def test_a_renamed_and_rebuilt_host_is_restored(site: Site) -> None:
     known = site.scene.generate(site.host)
     site.scene.archive(site.host)
@@ -77,6 +78,7 @@ def test_a_renamed_and_rebuilt_host_is_restored(site: Site) -> None:
     assert f"Not restored: {site.key}" in site.play("restore_host", 2)
 
 
+@pytest.mark.full
 def test_each_owners_keys_are_restored_as_soon_as_they_are_approved(site: Site) -> None:
     items = []
     key_ids = {}

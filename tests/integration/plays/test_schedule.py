@@ -30,6 +30,9 @@ from rotation.scheduling import (
     wait_for,
 )
 
+pytestmark = pytest.mark.full
+
+
 #: Exit statuses of roles/schedule/files/keyops_job.
 LOG_CUT, NO_NUMBERS, SKIPPED, UNUSABLE, TIMED_OUT = 65, 70, 75, 78, 124
 

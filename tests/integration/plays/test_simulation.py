@@ -57,6 +57,7 @@ if soak.FACTOR > 1:
 MAX_LINES = {"provision": 55, "compromise": 103, "retire_host": 95}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", HISTORIES)
 def test_ansible_ends_in_the_same_state(name):
     commands = history.parse(HISTORIES[name])

@@ -72,6 +72,7 @@ def finish(rotated: RotationHost) -> None:
     assert rotated.files() == before
 
 
+@pytest.mark.full
 def test_a_kill_after_each_effect(hosts: Hosts) -> None:
     for number in itertools.count(1):
         rotated = hosts.next()
@@ -95,6 +96,7 @@ def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
             return
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("what", ["all", "module", "controller"])
 def test_a_kill_of_the_playbook(hosts: Hosts, what: str) -> None:
     """Whole runs, modules alone, the controller alone; the next run finishes. Certificates as in rotation.md."""

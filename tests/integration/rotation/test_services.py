@@ -202,6 +202,7 @@ def test_a_mail_certificate_beside_it_keeps_the_old_tls_key(estate):
     assert len(estate.rotate(item)) == len(list(estate.host.folder.glob("old/web1_www.key.*"))) == 1
 
 
+@pytest.mark.full
 def test_a_killed_rotation_leaves_a_combined_file_whole_and_alone(estate):
     parameters = openssl("genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048")
     item = combine(estate, estate.plant("www", *TLS), parameters)
@@ -251,6 +252,7 @@ def test_a_key_file_does_not_lose_its_certificate(estate):
     assert is_pair(item["key"])
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("java", [[], ["-J-Dkeystore.pkcs12.macAlgorithm=HmacPBESHA1"]], ids=["aes", "sha1"])
 def test_a_keystore_keeps_alias_and_trusted_certificates(estate, java):
     path = estate.host.folder / "tomcat.keystore"

@@ -25,6 +25,9 @@ import pytest
 from plays.web_fleet import KEY, WebFleet, describe_key, start_web_fleet
 from vaults.openbao_cluster import wait
 
+pytestmark = pytest.mark.full
+
+
 NAME = "www.example.com"
 HAPROXY_KEY = "/etc/haproxy/certs/www.pem"
 SUCCESSORS = (f"{KEY}.next", "/etc/haproxy/keyops/certs_www.pem.next")

@@ -22,6 +22,9 @@ from hsm import cards, tokens
 from hsm.token_host import TokenHost
 from plays import story
 
+pytestmark = pytest.mark.full
+
+
 CHECKOUT = Path(__file__).resolve().parents[3]
 OPENPGP = {kind: quote(f"OpenPGP card (User PIN{more})") for kind, more in (("encryption", ""), ("signing", " (sig)"))}
 

@@ -20,6 +20,9 @@ import pytest
 from hsm import tokens
 from hsm.token_host import TokenHost
 
+pytestmark = pytest.mark.full
+
+
 DEFAULTS = {**dict.fromkeys(("pin", "so_pin", "old_pin", "old_so_pin", "destroy_objects")), "reinitialize": False}
 
 

@@ -27,6 +27,9 @@ from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 
+pytestmark = pytest.mark.full
+
+
 PLAYS = Path(__file__).parent / "token_life"
 
 

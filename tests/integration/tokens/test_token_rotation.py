@@ -46,6 +46,7 @@ renaming._copy_with_label = copy
 """
 
 
+@pytest.mark.full
 def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     """On SoftHSM, where a key gets another label only as another object."""
     scene = story.Scene(tmp_path, token_scene.create_wrapping_agents(tmp_path / "agents"))

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import Encoding
+from key_files.made_keys import generate_rsa_key
 from plays.story import openssl
 
 DER = Encoding.DER
@@ -64,7 +65,11 @@ def create_csr(folder: Path, name: str, *extensions: str, subject: str = "", kin
     """Generate the key ``NAME.key`` and return a CSR for it in PEM; ``kind`` has the options of ``openssl genpkey``."""
     key = folder / f"{name}.key"
     key_options = kind or EC
-    openssl("genpkey", *key_options, "-out", key)
+    if key_options == RSA:
+        key.touch(0o600)
+        key.write_bytes(generate_rsa_key(2048))
+    else:
+        openssl("genpkey", *key_options, "-out", key)
 
     command = ["req", "-new", "-key", key, "-subj", subject or f"/CN={name}"]
     for extension in extensions:

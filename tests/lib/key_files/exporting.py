@@ -16,6 +16,7 @@ from faults.outside import build_openssl_environment
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGUMENT_SPEC
+from key_files.made_keys import generate_rsa_key
 
 #: The password of the files that tests export.
 PASSWORD = "a password of tests"
@@ -45,10 +46,14 @@ class Host:
         """Create NAME.key and its certificate, self-signed or issued by the key named ``ca``; return the key's path."""
         key = self.folder / f"{name}.key"
         certificate = self.folder / f"{name}.pem"
-        command = ["req", "-new", "-newkey", algorithm]
+        command = ["req", "-new", "-subj", f"/CN={subject or name}"]
+        if algorithm.startswith("rsa:"):
+            key.write_bytes(generate_rsa_key(int(algorithm.removeprefix("rsa:"))))
+            command += ["-key", key]
+        else:
+            command += ["-newkey", algorithm, "-nodes", "-keyout", key]
         if algorithm == "ec":
             command += ["-pkeyopt", "ec_paramgen_curve:P-256"]
-        command += ["-nodes", "-keyout", key, "-subj", f"/CN={subject or name}"]
         command += ["-addext", f"keyUsage=critical,{usage}"]
 
         if ca:

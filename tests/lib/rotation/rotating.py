@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import subprocess
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 
 from faults.outside import digest, inspect_vault, key_id
@@ -38,6 +39,13 @@ KEYS = {
     "plain": ("key_agreement", "x25519"),
     "tls": ("authentication", "ec-p256"),
 }
+
+
+@cache  # tests of kills read the same certificates many times
+def _read_certified_key_id(certificate: bytes) -> str:
+    """Return the ID of the public key that openssl finds in a PEM certificate."""
+    pem = story.openssl("x509", "-noout", "-pubkey", stdin=certificate)
+    return digest(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
 
 
 @dataclass
@@ -210,8 +218,7 @@ class RotationHost:
 
     def _certified(self, path: Path) -> str:
         """Return the key ID of the public key in a certificate file."""
-        pem = story.openssl("x509", "-noout", "-pubkey", "-in", path)
-        return digest(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
+        return _read_certified_key_id(path.read_bytes())
 
     def _rotation_keys(self) -> list[dict]:
         """Return the option ``keys`` of the rotation modules, in which ``request`` is only the path of the CSR."""

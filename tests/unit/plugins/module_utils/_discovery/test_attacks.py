@@ -330,3 +330,12 @@ def test_text_about_keys_is_no_key() -> None:
         b"grep -r '-----BEGIN EC PRIVATE KEY-----' /etc\n-----BEGIN CERTIFICATE-----",
     ):
         assert file_contents.read(text) == Contents()
+
+
+def test_what_is_skipped_is_counted_over_all_directories(tmp_path):
+    for name in ("a", "b", "c"):
+        directory = tmp_path / "tree" / name
+        directory.mkdir(parents=True)
+        (directory / "link").symlink_to("/dev/null")
+
+    assert "3 symbolic links" in problems(quick(tmp_path / "tree"))

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -35,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     open_key,
     seal_key,
     share_text,
+    shares_combine,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import SealedKey, Share
 
@@ -233,3 +235,27 @@ def test_another_sealed_key_is_refused(opened: tuple[SealedKey, list[Share]]) ->
     relabelled = [replace(share, sealed_key=canonical.hash_bytes(other)) for share in shares[:2]]
     with pytest.raises(OpenError):
         open_key.combine_and_decrypt(other, canonical.hash_bytes(other), relabelled)
+
+
+def test_each_group_gets_a_random_kek_that_is_stored_nowhere(workshop, cast, monkeypatch):
+    key = workshop.private_key("p256", "key_agreement")
+    groups = (cast.group("admins", 2, 3), cast.group("escrow", 2, 2))
+    drawn = []
+    urandom = os.urandom
+
+    def draw(size):
+        drawn.append(urandom(size))
+        return drawn[-1]
+
+    monkeypatch.setattr(os, "urandom", draw)
+    sealed = seal_key.seal(key, "key_agreement", "mail", groups)
+
+    keks = set()
+    for index in range(len(groups)):
+        values = [share.values for share in _shares(sealed, index, cast)]
+        kek = shares_combine.combine(2, values[:2])
+        assert kek in drawn
+        assert kek[:16] not in sealed.message
+        assert kek[:16].hex() not in str(values), "one share reveals it"
+        keks.add(kek)
+    assert len(keks) == len(groups)

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
+from ansible_collections.keyops.lifecycle.plugins.modules import key_certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
@@ -245,3 +246,16 @@ def test_the_digest_of_a_deposit_is_returned_and_recorded(tmp_path: Path, monkey
     action._variables, action._user_options = {}, {}
     result = action._finish({"digest": "a" * 64})
     assert result["digest"] in Path(result["id_file"]).read_text()
+
+
+@pytest.mark.usefixtures("_no_ansible")
+def test_an_issuer_and_its_token_never_reach_the_host(monkeypatch):
+    monkeypatch.setitem(TwoVaults.argument_spec, "keys", key_certificate.ARGUMENT_SPEC["keys"])
+    issuer = {"pki": {"url": "https://127.0.0.1:8200", "role": "web", "token": "secret of the issuer"}}
+    action = TwoVaults(keys=[{"key": "/k", "path": "/k.csr", "certificate": "/k.pem", "issuer": issuer}])
+
+    result = action.run(task_vars={})
+
+    assert "secret of the issuer" in json.dumps(result.get("params")), result
+    assert action.sent["keys"][0]["key"] == "/k"
+    assert "secret of the issuer" not in json.dumps(action.sent)

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins.action."
 ACTIONS = sorted(path.stem for path in (Path(__file__).parents[5] / "plugins" / "action").glob("*.py"))
@@ -63,3 +64,20 @@ def test_yes_is_no_minimum_threshold() -> None:
     assert validated("key_archive", {**task, "minimum_threshold": "1"})["minimum_threshold"] == 1
     with pytest.raises(OptionError, match="minimum_threshold"):
         validated("key_archive", {**task, "minimum_threshold": True})
+
+
+def list_options(spec, parents=()):
+    for name, option in spec.items():
+        yield (*parents, name)
+        yield from list_options(option.get("options", {}), (*parents, name))
+
+
+@pytest.mark.parametrize("module", ACTIONS)
+def test_half_typed_text_is_accepted_or_refused_with_the_name_of_the_option(module):
+    spec = importlib.import_module(PACKAGE + module).ActionModule.argument_spec
+    for option in list_options(spec):
+        for text in ("m", "d", " ", "-", "-1d", "1.5", ":", "=", ",", "0x", "2026-13-01", "\N{SUPERSCRIPT TWO}"):
+            try:
+                typed.read(spec, give(spec, option, text))
+            except OptionError as error:
+                assert option[-1] in str(error)

@@ -244,3 +244,15 @@ def test_a_renamed_host_has_its_keys_after_it_has_archived(firm):
     firm.scene.archive(renamed, key_owner="owner", recovery_groups=firm.groups())
     (row,) = firm.read_status(find="mx1")["results"]
     assert (row["host"], row["without_host"], list_findings(firm)) == ("mx1", False, [])
+
+
+def test_a_deposit_is_unusable_without_a_quorum_of_its_agents(firm):
+    firm.members["notary"] = ["nina", "otto"]
+    firm.thresholds["notary"] = 2
+    firm.archive("mail1")
+    firm.write_deposit()
+    firm.receive_deposit()
+
+    firm.lost.add("nina")
+
+    assert read_row(firm)["deposits"] == {"notary": "unusable"}

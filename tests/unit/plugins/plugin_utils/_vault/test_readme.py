@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import re
+import sqlite3
 import subprocess
 from contextlib import closing
 from pathlib import Path
@@ -70,3 +71,13 @@ def test_pages_of_an_older_release_are_replaced_and_those_of_a_newer_one_stay(pa
 def test_the_pages_lead_to_no_page_that_is_not_there() -> None:
     for text in readme.load_pages().values():
         assert set(re.findall(r"\]\(([^)#]+)", text)) <= set(readme.load_pages())
+
+
+def test_damaged_instructions_are_replaced_although_they_name_the_same_formats():
+    with closing(sqlite3.connect(":memory:")) as connection:
+        readme.write(connection)
+        connection.execute("UPDATE README SET text = replace(text, 'openssl', '')")
+
+        readme.write(connection)
+
+        assert dict(connection.execute("SELECT page, text FROM README")) == readme.load_pages()

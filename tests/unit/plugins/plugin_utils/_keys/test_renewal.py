@@ -122,6 +122,7 @@ def _advance(monkeypatch):
     return lambda days: monkeypatch.setattr(times, "now", partial(start.__add__, datetime.timedelta(days=days)))
 
 
+@pytest.mark.system
 def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advance):
     items = [site.item("www"), site.item("mail", usage="key_agreement"), site.item("same", reuse_key=True)]
     site.provision(*items)
@@ -144,6 +145,7 @@ def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advan
     assert site.rotate(*items)["outcomes"] == {} and not site.roles.changed
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("check_mode", [False, True])
 @pytest.mark.parametrize("fault", ["ca", "damaged key", "copy"])
 def test_one_keys_problem_costs_nothing_and_does_not_block_the_others(site, fault, check_mode):
@@ -164,6 +166,7 @@ def test_one_keys_problem_costs_nothing_and_does_not_block_the_others(site, faul
     assert site.count_issued() == (2 if check_mode else 3)
 
 
+@pytest.mark.system
 def test_a_scheduled_job_reports_each_key(site, tmp_path):
     """With the real playbook and callback."""
     good, bad, idle = site.item("good"), site.item("bad"), site.item("idle")
@@ -328,6 +331,7 @@ def test_a_later_run_does_not_split_a_shared_key(site, advance):
     assert read_id(copy) == shared_id and not os.path.exists(f"{copy['key']}.next")
 
 
+@pytest.mark.system
 def test_a_run_that_is_overtaken_between_any_two_calls_raises_no_alarm(site):
     item = site.item("mail", usage="key_agreement")
     site.provision(item)
@@ -368,6 +372,7 @@ def test_a_successor_from_before_the_theft_is_not_used(site):
     assert any("older than the ban" in warning for warning in site.roles.warnings)
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("action", ["reload", "restart"])
 @pytest.mark.parametrize("reuse_key", [False, True])
 def test_a_rejected_certificate_is_rolled_back_and_not_ordered_again(site, advance, action, reuse_key):
@@ -417,6 +422,7 @@ def test_a_service_that_was_stopped_stays_stopped_and_its_key_is_rotated(site):
     assert ["verify.command was not run" in warning for warning in site.roles.warnings] == [True]
 
 
+@pytest.mark.system
 def test_a_port_that_answers_is_verified_although_its_service_is_stopped(site):
     with socket.socket() as server:
         server.bind(("127.0.0.1", 0))
@@ -432,6 +438,7 @@ def test_a_port_that_answers_is_verified_although_its_service_is_stopped(site):
     assert result["error_class"] == "ServiceError" and "name the service that uses this port" in result["msg"]
 
 
+@pytest.mark.system
 def test_a_failing_verify_command_restores_the_key(site, tmp_path):
     healthy = tmp_path / "healthy"
     healthy.touch()
@@ -444,6 +451,7 @@ def test_a_failing_verify_command_restores_the_key(site, tmp_path):
     assert list_outcomes(site.replace(item)) == {"www": "rotated"}
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("situation", "reason"), [("stolen", "banned"), ("expired", "has expired"), ("decrypts", "only signing keys")]
 )
@@ -471,6 +479,7 @@ def test_what_must_not_come_back_is_not_restored_and_stays_pending(site, advance
     assert service.served == [read_certificate(item)] and site.count_issued() == 2
 
 
+@pytest.mark.system
 def test_one_rejected_key_does_not_keep_the_others_of_its_service_from_renewal(site):
     items = [site.item(f"site{number}", reload=["web"]) for number in range(4)]
     service = site.start(*items)
@@ -518,6 +527,7 @@ def test_two_keys_never_get_the_same_successor(site):
     assert "need different directories" in result["msg"] and site.count_issued() == 2
 
 
+@pytest.mark.system
 def test_an_unknown_service_fails_only_its_key_and_restores_nothing(site):
     good, bad = site.item("good", reload=["web"]), site.item("bad", reload=["web"])
     site.start(good, bad)
