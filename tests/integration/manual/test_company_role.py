@@ -94,7 +94,8 @@ def _refusing_tasks(folder: Path, hosts: dict[str, dict]) -> dict[str, str]:
     (folder / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
     common = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
     (folder / "inventory.json").write_text(json.dumps({"all": {"vars": common, "hosts": hosts}}))
-    _run("ansible-playbook", "-i", folder / "inventory.json", folder / "play.json", cwd=folder)
+    # Two readers that close a vault at the same time can leave SQLite's auxiliary files behind.
+    _run("ansible-playbook", "--forks=1", "-i", folder / "inventory.json", folder / "play.json", cwd=folder)
     return {name: (folder / f"{name}.refused").read_text() for name in hosts}
 
 
