@@ -3,7 +3,7 @@
   hosts: story
   gather_facts: false
   tasks:
-    - name: Verify the sealed folder with the commands of docs/reference/recovery-cases.md
+    - name: Verify the sealed folder with the commands of docs/reference/data-recovery.md
       ansible.builtin.command:
         argv:
           - sh
@@ -13,7 +13,7 @@
         FOLDER: "{{ keyops_data_folder }}"
         CERTIFICATE: "{{ keyops_requester_certificate }}"
       vars:
-        page: "{{ lookup('ansible.builtin.file', project_folder ~ '/docs/reference/recovery-cases.md') }}"
+        page: "{{ lookup('ansible.builtin.file', project_folder ~ '/docs/reference/data-recovery.md') }}"
       register: verified
       changed_when: false
       failed_when: verified.rc != 0 or 'Verified OK' not in verified.stdout

@@ -27,7 +27,7 @@ from leak_hunt.needles import Secret
 from plays import story
 from plays.local_play import Controller, task
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/reference/efs.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/reference/data-recovery.md"
 OWNERS = {"anna-2023": "anna", "anna-2025": "anna", "dra": "recovery-desk"}
 PURPOSES = {"anna-2023": "msEFS", "anna-2025": "msEFS", "dra": "msEFSRecovery"}
 
@@ -94,7 +94,7 @@ def ask(scene: story.Scene, host: story.Machine, owner: str) -> str:
 
 
 def of_the_page(places: dict[str, Path]) -> dict:
-    """The task of docs/reference/efs.md, with the places of this test."""
+    """The task of docs/reference/data-recovery.md, with the places of this test."""
     text = PAGE.read_text().split("```yaml\n")[1].split("```")[0]
     for written, place in places.items():
         assert text.count(written) == 1, written

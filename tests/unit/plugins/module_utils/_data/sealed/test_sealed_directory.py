@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sealed directories, verified by the commands of docs/reference/recovery-cases.md and by the product."""
+"""Sealed directories, verified by the commands of docs/reference/data-recovery.md and by the product."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SignatureInvalid,
 )
 
-PAGE = Path(__file__).resolve().parents[6] / "docs/reference/recovery-cases.md"
+PAGE = Path(__file__).resolve().parents[6] / "docs/reference/data-recovery.md"
 NASTY = [
     "plain",
     "with space",
