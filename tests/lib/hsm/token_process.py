@@ -28,6 +28,7 @@ from typing import IO
 from faults.killing import fork
 
 _TIMEOUT_SECONDS = 600
+_MOUNT_NAMESPACE = "/proc/thread-self/ns/mnt"
 _servers: dict[tuple, subprocess.Popen[str]] = {}
 
 
@@ -50,8 +51,10 @@ def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -
 
     ``prefix`` is a command to put in front of the interpreter, such as ``nsenter``, and may be empty.
     """
-    # The process ID keeps a forked test process from using its parent's server.
-    server_key = (os.getpid(), threading.get_ident(), *prefix)
+    # The process ID keeps a forked test process from using its parent's server. A server from before the
+    # test's private mounts would not see its files.
+    mounts = os.readlink(_MOUNT_NAMESPACE) if os.path.exists(_MOUNT_NAMESPACE) else None
+    server_key = (os.getpid(), threading.get_ident(), mounts, *prefix)
     server = _servers.get(server_key)
     if server is None or server.poll() is not None:
         command = [*prefix, sys.executable, __file__]
