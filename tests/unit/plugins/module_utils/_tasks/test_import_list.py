@@ -10,7 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_list, import_owners
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import (
+    import_files,
+    import_list,
+    import_owners,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
 TEXT = 'file,owner,password\na.pfx,Jörg,"s3cret,;""€"\nb.pfx,,007\n'
@@ -119,3 +123,22 @@ def test_what_is_ambiguous_is_refused_without_quoting_it(tmp_path: Path, content
     with pytest.raises(OptionError) as caught:
         read(tmp_path, content)
     assert "s3cret" not in str(caught.value).replace(str(tmp_path), "")
+
+
+def test_a_list_in_a_dos_code_page_is_read_with_a_warning(tmp_path):
+    (tmp_path / "list.csv").write_bytes("file,owner,password\na.pfx,Jürgen,x\n".encode("cp850"))
+
+    rows, warnings = import_list.read(str(tmp_path / "list.csv"))
+
+    assert [row.file for row in rows] == ["a.pfx"]
+    assert "save it as CSV UTF-8" in warnings[0]
+
+
+def test_an_unlisted_pkcs12_file_is_named_whatever_its_extension(workshop):
+    files = ("-inkey", workshop.key("ec"), "-out", workshop.keys / "old.pfx.bak")
+    workshop.run("openssl", "pkcs12", "-export", "-nocerts", "-passout", "pass:x", *files)
+    (workshop.keys / "list.csv").write_text(TEXT, encoding="utf-8")
+
+    source = import_files.read_source(str(workshop.keys), str(workshop.keys / "list.csv"))
+
+    assert import_files.find_unlisted_pkcs12(source) == ["old.pfx.bak"]

@@ -20,6 +20,7 @@ from harness import post_quantum_support
 from key_files import converted_keys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DeclaredUsageOnlyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
@@ -724,3 +725,11 @@ def test_every_class_of_refusal_has_a_row() -> None:
     classes = {cls.__name__ for cls in _errors.ArchiveRefusal.__subclasses__()}
     decided_on_the_controller = {"DestroyedRefused", "HandoverDeclinedRefused"}
     assert classes - {row.expected for row in REFUSED} == decided_on_the_controller
+
+
+def test_a_csr_does_not_confirm_a_key_that_windows_marked_for_all_uses(workshop):
+    key = workshop.mark(workshop.key("rsa"), bytes.fromhex("03020090"))
+    csr = workshop.request(key, KU_RSA)
+
+    with pytest.raises(DeclaredUsageOnlyRefused, match="Windows has marked"):
+        judge(workshop, Case(key, KT, certificates=(csr,)))

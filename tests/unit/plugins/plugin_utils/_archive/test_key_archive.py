@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import sqlite3
+from unittest import mock
 
 import pytest
 from key_files.mixed_halves import replace_private_numbers
@@ -16,9 +17,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     NotArchivedRefused,
     RecoveryGroupError,
+    VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -272,3 +274,15 @@ def test_the_vault_is_asked_as_often_for_many_keys_as_for_few(scene: story.Scene
             rounds.append(sorted(asked))
     assert rounds[0] == rounds[2] and rounds[1] == rounds[3]
     assert 3 < len(rounds[1]) < len(rounds[0]) < 20
+
+
+@pytest.mark.parametrize("part", ["sealed/", "shares/"])
+def test_a_lost_part_is_noticed_without_the_right_to_read_shares(scene, monkeypatch, part):
+    host = scene.machine("mail1")
+    scene.generate(host)
+    scene.archive(host)
+    monkeypatch.setattr(stored_shares, "read", mock.Mock(side_effect=VaultForbidden("only for restorers")))
+    lose_from_vault(scene, part)
+
+    with pytest.raises(NotArchivedRefused):
+        remove(host)

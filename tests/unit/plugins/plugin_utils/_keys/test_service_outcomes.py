@@ -29,3 +29,13 @@ def test_a_failed_reload_concerns_only_the_keys_of_that_service(service, is_blam
 
     assert verdict.blames_key == is_blamed
     assert bool(verdict.failures) == is_blamed
+
+
+@pytest.mark.parametrize("verbs", [("reload", "restart"), ("restart", "reload")])
+def test_a_service_is_restarted_if_any_of_its_keys_needs_that(verbs):
+    common = {"reload": [], "restart": [], "pending": True, "error": None}
+    notification = service_outcomes.start([{**common, "key": verb, verb: ["nginx"]} for verb in verbs])
+    notification["expected"] = {verb: ["nginx"] for verb in verbs}
+    before = service_states.read_states({"nginx": {"changed": False}})
+
+    assert service_outcomes.plan_actions(notification, before) == [{"name": "nginx", "state": "restarted"}]
