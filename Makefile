@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
-# All output goes to .build/; nothing is written to the home directory.
+# Environments, caches and logs go to .build/.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -39,7 +39,7 @@ help:
 	@$(help_lines) | grep -v $(foreach target,$(first_targets),-e '^  make $(target)\s') | sort | expand -t 37
 
 .PHONY: test
-test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (5 minutes)
+test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (4 minutes)
 	@$(run_stages) --interval 15 $(quick_stages)
 	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
 
@@ -50,7 +50,7 @@ test-system: components ## Run the slower tests and those with real components; 
 
 .PHONY: test-all
 test-all: export KEYOPS_TEST_ALL := true
-test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (1 hour)
+test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (50 minutes)
 	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
 .PHONY: collection
@@ -99,7 +99,9 @@ docs: ## Build the documentation site in .build/docs/html/
 .PHONY: check
 check: setup ## Run the quick static checks, and the quick tests of what changed since origin/main
 	@$(run) tests/tools/lint ruff ruff-format mypy yamllint shell
-	@tests=$$(tests/tools/changed-tests); [ -z "$$tests" ] || $(run) pytest -q -n 2 --tier quick $$tests
+	@tests=$$($(run) tests/tools/changed-tests); \
+	if [ -z "$$tests" ]; then echo "The change affects no unit test."; exit 0; fi; \
+	$(run) pytest -q -n 2 --tier quick $$tests || [ $$? -eq 5 ]  # 5: all of them are in later tiers
 
 .PHONY: soak
 soak: export KEYOPS_TEST_ALL := true

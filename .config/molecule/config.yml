@@ -10,5 +10,6 @@ driver:
 ansible:
   env:
     ANSIBLE_COLLECTIONS_PATH: ${MOLECULE_PROJECT_DIRECTORY}/.build/collections  # make setup links the checkout there
+    XDG_STATE_HOME: ${MOLECULE_PROJECT_DIRECTORY}/.build/state  # not the controller state of the user
 verifier:
   name: ansible

@@ -29,7 +29,7 @@ if __name__ == "__main__":
 
 
 def run_script(script):
-    done = subprocess.run([sys.executable, "-I", "-"], input=script, capture_output=True, check=True)
+    done = subprocess.run([sys.executable, "-I", "-B", "-"], input=script, capture_output=True, check=True)
     return json.loads(done.stdout)
 
 
