@@ -17,6 +17,8 @@ description:
   - The deposit contains all revisions of the keys that the group can recover, and only this group's shares. Recovering
     a key from it requires a quorum of the group's agents.
   - Each run writes the whole deposit. If nothing has changed since the last one, nothing is written.
+  - A vault that is known to be rolled back or migrated is refused. An existing deposit that was written from events
+    which the vault lacks is kept, with C(.kept-1) or the next free number appended to its name.
 options:
   group:
     description: Name of the recovery group of the escrow agency, as in the records.

@@ -187,7 +187,11 @@ SAFE = {
         "Copier._copy": "objects in the new vault that are destroyed in the old one",
     },
     "plugin_utils/_tasks/deposit_verification.py": {"_write_receipt": OWN_FORMAT},
-    "plugin_utils/_tasks/escrow_deposit.py": {"_remove": OWN_NAME, "run": OWN_FORMAT},
+    "plugin_utils/_tasks/escrow_deposit.py": {
+        "_keep_previous": "a name that is not in use",
+        "_remove": OWN_NAME,
+        "run": OWN_FORMAT,
+    },
     "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
     "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
     "plugin_utils/_tasks/recovery_agents.py": {

@@ -92,7 +92,7 @@ def find_refusals(
     if vault is None or isinstance(vault, EmptyVault):
         return {removal.key: _build_unarchived_refusal(removal, has_vault=False) for removal in removals}
 
-    stale = _find_stale_vault_error(vault)  # 1
+    stale = find_stale_vault_error(vault)  # 1
     if stale:
         return {removal.key: _build_refusal(type(stale), removal, str(stale), "") for removal in removals}
 
@@ -112,7 +112,7 @@ def find_refusals(
     return refusals
 
 
-def _find_stale_vault_error(vault: Vault) -> KeyopsError | None:
+def find_stale_vault_error(vault: Vault) -> KeyopsError | None:
     """Return an error if the vault was migrated or rolled back, or else None."""
     migration = event_log.find_migration(vault)
     if migration:

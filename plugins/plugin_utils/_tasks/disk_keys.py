@@ -9,7 +9,7 @@
 3. The host checks that each can be completed, and generates the keys.
 4. Archive them, with key_archive.
 5. The host adds and tests their slots. Only then are the slots recorded.
-6. The host removes the recorded slots of earlier keys.
+6. The host removes the recorded slots of earlier keys, if the removal check allows it (keyslot_removal.py).
 
 A run that is interrupted before the end of step 5 leaves a key that counts for nothing, and the next run generates
 another. provisioned_keys and rotated_keys run this file too.
@@ -70,7 +70,8 @@ def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -
     facts, warnings = _read_key_facts(task, disks, rotation)
     disk_plans.plan(disks, facts, rotation or Rotation())  # 2
     present = [disk for disk in disks if disk.volume["state"] == "luks2" and not disk.error]
-    warnings += _enrol(task, state, [disk for disk in present if disk.reason])
+    _refuse_stale_vault(task, state, present)
+    warnings += _enrol(task, state, [disk for disk in present if disk.reason and not disk.error])
     _remove_old_slots(task, state, present)
     if not (rotation and rotation.is_partial):
         state.exposed_ids = _find_exposed(task, state, rotation)
@@ -160,6 +161,17 @@ def _archive(task: _Task, rows: Sequence[FactsRow], on_refusal: str = "fail") ->
     return result
 
 
+def _refuse_stale_vault(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> None:
+    """Fail the disks that would lose a keyslot if the vault is stale, before any of them gets a new key."""
+    affected = [disk for disk in disks if state.build_change(disk, keeps_current=not disk.reason)["obsolete"]]
+    if not affected:
+        return
+    # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import keyslot_removal
+
+    keyslot_removal.refuse_stale_vault(task.vault, affected)
+
+
 def _enrol(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> list[str]:
     """Give each of the disks a new key (steps 3 to 5), and return warnings."""
     if not disks:
@@ -213,8 +225,16 @@ def _remove_old_slots(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> N
             disk_plans.require_credential(disk, "the keyslot of its previous disk key cannot be removed")
             obsolete[disk.item["device"]] = change["obsolete"]
     pending = [disk for disk in disks if disk.item["device"] in obsolete]
-    if pending and not task.check_mode:
+    if not pending:
+        return
+    # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import keyslot_removal
+
+    if not task.check_mode:
         task.vault.require_writable()
+    # In check mode, a disk that needs a new key has not got it yet.
+    enrolled = [disk for disk in pending if not (task.check_mode and disk.reason)]
+    keyslot_removal.refuse_unrecoverable(task.vault, task.params["recovery_groups"], state, enrolled)
 
     event_keys = []
     for disk in slot_changes.send(task.call, protocol.REMOVE, state, pending):

@@ -8,10 +8,14 @@ The deposit is written to a temporary file next to its destination, and renamed 
 leaves the previous deposit intact. It contains all revisions of the group's keys, their sealed keys, the group's
 shares, freezes with the approvals to unfreeze, holds, entries in the signing register and the successions of agents.
 The first event of its own log records the head of the owner's log.
+
+An earlier deposit may be the only archive of keys that a restored vault lacks. So a stale vault writes no deposit, and
+a deposit whose head is not in the vault's log is renamed instead of overwritten.
 """
 
 from __future__ import annotations
 
+import itertools
 import os
 from collections.abc import Mapping, Sequence
 
@@ -39,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
     DESTROYED,
@@ -67,6 +71,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not os.path.isabs(dest):
         raise OptionError("dest: is not an absolute path")
 
+    event_log.require_not_migrated(task.vault)
+    known_heads.require_current(task.vault, refused="deposited")
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
     previous = _read_existing_manifest(dest, group)
     head = event_log.read_head(task.vault)
@@ -91,6 +97,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         if changed and not task.check_mode:
             task.vault.create(pages)
 
+        if is_new and previous and event_log.find_missing_heads(task.vault, [previous.log_head]):
+            warnings.append(_keep_previous(dest, task.check_mode))
         if is_new and not task.check_mode:
             # Write the event first, so that a killed run leaves no deposit that is missing from the owner's log.
             detail = f"group {group}: {len(keys)} keys, digest {manifest.digest}"
@@ -109,6 +117,22 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "results": list_keys_not_current(survey, written),
         "warnings": warnings,
     }
+
+
+def _keep_previous(dest: str, check_mode: bool) -> str:
+    """Move the existing deposit to a name that is not in use, and return a warning with that name."""
+    names = (f"{dest}.kept-{number}" for number in itertools.count(1))
+    kept = next(name for name in names if not os.path.lexists(name))
+    if not check_mode:
+        try:
+            os.rename(dest, kept)
+        except OSError as error:
+            raise FileError(f"dest: {dest} cannot be kept as {kept} ({error.strerror}); choose another path") from error
+    verb = "would be" if check_mode else "is"
+    return (
+        f"the previous deposit {verb} kept as {kept}. It was written from events that this vault lacks, so it may be "
+        "the only archive of some keys. Tell the agency to keep its copy too (docs/reference/escrow.md)"
+    )
 
 
 def _build_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:

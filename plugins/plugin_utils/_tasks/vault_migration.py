@@ -31,7 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies.vault_copy import Copier, ObjectCounts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, event_log, moved_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import (
+    event_check,
+    event_log,
+    known_heads,
+    moved_vault,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault
 
@@ -62,8 +67,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     counts = passes.run_pass("comparing", Copier.compare)  # 1
     missing = _count_copied(counts)
+    warnings = known_heads.list_warnings(source)
     if task.check_mode:
-        return _predict_result(source, destination, counts, missing)
+        return {**_predict_result(source, destination, counts, missing), "warnings": warnings}
 
     copied: Counter[str] = Counter()
     if missing:
@@ -74,12 +80,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     head = _find_migration_head(source, destination)
     if head is None:
+        # The controller knows heads by the vault's address, so a new address would otherwise hide a rollback.
+        for lost_head in known_heads.find_missing_heads(source):
+            known_heads.remember(destination, lost_head)
         head = _record_migration(task, counts)  # 4
 
     final_counts = passes.run_pass("completing", Copier.complete)  # 5
     copied += _count_copied(final_counts)
     _check_source_unused(source, head)
-    warnings = _check_log(source, destination, head)
+    warnings += _check_log(source, destination, head)
     warnings += _warn_about_invalid_names(source)
 
     # The last pass examines only new objects, so the numbers of destroyed objects come from the pass before it.

@@ -116,10 +116,10 @@ class Company:
         """
         return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
 
-    def write_deposit(self) -> dict:
+    def write_deposit(self, check_mode: bool = False) -> dict:
         """Write a copy of the key archive to a file for a third-party escrow agency, and return the module's result."""
         options = {"group": "notary", "dest": str(self.deposit_path), "signing_key": f"{self._officer}.key"}
-        return self.controller.run("escrow_deposit", recovery_groups=self.groups(), **options)
+        return self.controller.run("escrow_deposit", check_mode, recovery_groups=self.groups(), **options)
 
     def receive_deposit(self) -> dict:
         """Let the escrow agency verify its copy of the key archive, and store its signed confirmation in the archive.

@@ -350,3 +350,19 @@ def test_the_remedies_protect_a_spoiled_volume_and_its_clone():
     assert result.promise is None, result.detail
     assert not result.omissions
     assert result.counts["remedy: set_credential"] and result.counts["remedy: attach_disk"]
+
+
+def test_a_keyslot_stays_until_a_rollback_is_accepted(server):
+    backup = server.world.vault_path.read_bytes()
+    server.world.add_host("mail")
+    server.succeed()
+    server.world.vault_path.write_bytes(backup)
+    old_key = server.read_key()
+    selection = {"keyops_rotate_key_ids": [server.note.key_id], "keyops_hosts": "host1"}
+
+    server.refuse("keyops_accept_rollback", "rotate", **selection)
+
+    server.succeed("merge", keyops_accept_rollback="a test")
+    server.succeed("rotate", **selection)
+    assert not luks_images.opens(server.image, old_key)
+    assert luks_images.opens(server.image, server.read_key())
