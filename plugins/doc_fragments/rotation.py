@@ -115,10 +115,25 @@ options:
         description: Rotate a nonsigning key even if other hosts share it. This host then has its own key.
         type: bool
         default: false
+      old_keys:
+        description:
+          - What happens to the keys that rotations of this key have replaced.
+          - V(auto) destroys a key that has only signed. One that may have encrypted data, such as an RSA key for SSH,
+            is due for removal at the end of its retention period if the current recovery agents can recover it.
+          - V(keep) keeps them all on the host, for example an Ed25519 SSH key to which age has encrypted files. A
+            signing key is still never archived.
+          - V(expendable) is like V(auto), but also removes a key that cannot be recovered. Its data is then lost.
+          - The default is V(expendable) with O(keys[].destroy_unarchived=true), and otherwise V(auto). In
+            C(keyops_keys), it is always V(auto).
+        type: str
+        choices: [auto, keep, expendable]
+        version_added: 1.2.0
       destroy_unarchived:
         description: >-
           Whether an old key that may have encrypted data is due for removal at the end of its retention period
           although the current recovery agents cannot recover it. That data is then permanently lost.
+          O(keys[].old_keys) takes precedence. This option also allows destroying such a signing key on a token that
+          cannot relabel it.
         type: bool
         default: false
         version_added: 1.1.0

@@ -339,6 +339,7 @@ ROTATED_KEYS: ArgumentSpec = {
             "acme": {"type": "dict", "options": _ACME_SERVER},
             "reuse_key": {"type": "bool", "default": False, "no_log": False},
             "split_shared": {"type": "bool", "default": False},
+            "old_keys": {"type": "str", "choices": ["auto", "keep", "expendable"], "no_log": False},
             "destroy_unarchived": {"type": "bool", "default": False},
             "archive": {"type": "bool", "default": True},
             "mode": {"type": "str"},

@@ -59,6 +59,7 @@ class Removal:
         reason: Why the key may have encrypted data; None if it has only signed.
         sealed_key: The digest of the sealed key in this host's receipt, or None.
         is_signing_key: Whether the key has a bound or declared signing usage, so that it cannot be archived.
+        is_due_predecessor: Whether retention or a compromise removes it, so that ``old_keys`` waives its archive.
     """
 
     key: str
@@ -67,6 +68,7 @@ class Removal:
     sealed_key: str | None
     is_signing_key: bool
     is_waived: bool
+    is_due_predecessor: bool = False
 
     @property
     def needs_archive(self) -> bool:

@@ -38,6 +38,7 @@ class KeyItem(ExistingKeyItem):
     acme: AcmeServerOption | None
     reuse_key: bool
     split_shared: bool
+    old_keys: str | None
     destroy_unarchived: bool
     archive: bool
     mode: str | None

@@ -10,9 +10,11 @@ alone. So is a key that no rotation on this host has recorded as replaced (repla
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -59,7 +61,8 @@ def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) ->
 def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir: str) -> key_removal.Removal:
     """Check whether data may be encrypted to a key that a rotation replaced, so that deleting it would lose the data.
 
-    The result's ``reason`` says why that may be so, and is None if the key has only signed.
+    The result's ``reason`` says why that may be so, and is None if the key has only signed. A rotation keeps more keys
+    than ``state: absent`` does, because the operator has not asked for their removal.
 
     Args:
         facts: The public properties of the replaced key.
@@ -76,9 +79,36 @@ def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir
 
     candidate = key_removal.Candidate(key_location, facts, item["usage"], paths, certificates)
     try:
-        return key_removal.inspect([candidate], state_dir)[0]
+        removal = key_removal.inspect([candidate], state_dir)[0]
     except StateError as error:  # even a damaged receipt shows that the key was archived
         return key_removal.Removal(key_location, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
+
+    if removal.reason:
+        return removal
+    if item["old_keys"] == "keep":
+        return replace(removal, reason="its item has old_keys: keep")
+    if facts.algorithm.startswith("rsa-") and not reference.is_token(key_location) and _is_for_ssh(item):
+        return replace(removal, reason="it is an RSA key for SSH, to which age may have encrypted data")
+    return removal
+
+
+def _is_for_ssh(item: KeyItem) -> bool:
+    """Return whether a key file has an SSH public key file for RSA, or a predecessor in OpenSSH format.
+
+    A key's own format is not enough: its successors are in PKCS#8, which ssh and age read too.
+    """
+    if _file_contains(f"{item['key']}.pub", b"ssh-rsa "):
+        return True
+    candidates = rotation_files.list_predecessor_candidates(item)
+    return any(_file_contains(path, b"BEGIN OPENSSH PRIVATE KEY") for path, _base_path in candidates)
+
+
+def _file_contains(path: str, marker: bytes) -> bool:
+    """Return whether a file can be read and contains these bytes."""
+    try:
+        return marker in safe_files.read_file(path, follow_links=True)
+    except FileError:
+        return False
 
 
 def read_sealed_key_digest(facts: KeyFacts | None, state_dir: str) -> str | None:

@@ -238,6 +238,11 @@ def _find_label_obstacle(item: protocol.KeyItem, token: OpenToken, current: Toke
     removal = _inspect_replaced(item, current, state_dir)
     if not removal.needs_archive:
         return None
+    if item["old_keys"] == "keep":
+        return (
+            "the old key cannot be relabelled, so the switch would destroy it despite old_keys: keep. Remove that "
+            "option, or declare a new key with another label"
+        )
     return (
         f"the old key cannot be relabelled, so the switch would destroy its only copy, and it may have encrypted data "
         f"({removal.reason}). Set destroy_unarchived: true to lose it permanently"
@@ -251,7 +256,7 @@ def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) 
     answer and the reason.
     """
     removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
-    return replace(removal, is_waived=item["destroy_unarchived"])
+    return replace(removal, is_waived=item["destroy_unarchived"] and item["old_keys"] != "keep")
 
 
 def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> bool:
@@ -521,7 +526,7 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     old_label = rotation_files.build_predecessor_name(key.label, old_id)
     _remove_orphaned_public_key(key.token, old_id, old_label)
     pair = _find_pair(key.token, old_id, old_label)
-    if pair is not None and not _may_encrypt(pair.private):
+    if pair is not None and not _may_encrypt(pair.private) and key.item["old_keys"] != "keep":
         if old_id not in archived_ids and _is_signing_key(key.item, pair.private, state_dir):
             removal = _inspect_replaced(key.item, pair.private, state_dir)
             _destroy(removal, pair)

@@ -477,7 +477,7 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     _complete_switch(key, key.pending_switch)  # a restore may have been interrupted
     old_path = key.get_predecessor_path(key.pending_switch.old_key_id)
     facts = read_facts(old_path, key.item["passphrase"])
-    if facts is not None:
+    if facts is not None and key.item["old_keys"] != "keep":
         reason = _find_reason_to_keep(key, facts, state_dir, archived_ids)
         if reason is None:
             reason = _remove_signing_key(key, facts, state_dir)

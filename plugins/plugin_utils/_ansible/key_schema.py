@@ -189,6 +189,13 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     reuse_key: Annotated[bool, Option("Keep the key when only its certificate is due.", ["key_rotation"])]
+    old_keys: Annotated[
+        str,
+        Option(
+            "`keep` keeps all replaced keys; `expendable` lets retention and `compromise` remove unrecoverable ones.",
+            ["key_rotation"],
+        ),
+    ]
     split_shared: Annotated[
         bool, Option("Allow rotating this copy of a decryption key that other hosts share.", ["key_rotation"])
     ]

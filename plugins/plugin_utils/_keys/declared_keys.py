@@ -284,8 +284,11 @@ def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
 
 
 def _derive_rotation_options(item: DeclaredKey) -> ModuleItem:
-    """Return two options for the module key_rotation: whether to archive the key, and its CSR's path if it has one."""
+    """Return the options for the module key_rotation whose form or default differs in ``keyops_keys``."""
     options: ModuleItem = {"archive": item.get("archive") != "never"}
+    if item.get("destroy_unarchived") and not item.get("old_keys"):
+        # It may have been set for state: absent or regenerate, which is no consent to the loss of old keys.
+        options["old_keys"] = "auto"
     if "path" in item.get("request", {}):
         options["request"] = item["request"]["path"]
     return options

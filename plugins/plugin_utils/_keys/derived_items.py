@@ -116,7 +116,8 @@ def build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[
     for name in _INHERITED:
         if item.get(name) is not None:
             removed[name] = item[name]
-    if old.get("expendable"):
+    is_predecessor = "replaced" in old  # the rows of successors and of a host's retirement lack it
+    if old.get("expendable") or (is_predecessor and item.get("old_keys") == "expendable"):
         removed["destroy_unarchived"] = True
     if item.get("certificate") == item["key"]:
         removed["certificate"] = old["key"]

@@ -24,8 +24,10 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
     planned = []
     for old in row["old"]:
         signs = only_signs(old, records.archived)
-        if old["key_id"] in criteria.compromised:
-            is_unwanted = item["destroy_unarchived"] or not signs
+        if item["old_keys"] == "keep":
+            is_unwanted = False
+        elif old["key_id"] in criteria.compromised:
+            is_unwanted = is_expendable(item, signs) or not signs
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
             is_unwanted = not signs and _has_retention_expired(old, row, records, criteria)
@@ -36,6 +38,13 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
             OldKeyRow(key=old["key"], key_id=old["key_id"], replaced=old["replaced"], signs=signs, retire=retire)
         )
     return planned
+
+
+def is_expendable(item: KeyItem, signs: bool) -> bool:
+    """Return whether an item accepts the permanent loss of a predecessor; ``signs`` is whether that has only signed."""
+    if item["old_keys"] == "expendable":
+        return True
+    return item["destroy_unarchived"] and (signs or item["old_keys"] is None)
 
 
 def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:

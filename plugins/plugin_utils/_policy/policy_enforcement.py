@@ -169,7 +169,7 @@ def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> I
     possible_usages = [item["usage"]] if item["usage"] else _NONSIGNING
     for usage in possible_usages:
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
-            text = "destroy_unarchived: true would lose a key without its archive"
+            text = "destroy_unarchived: true (or old_keys: expendable) would lose a key without its archive"
             remedy = (
                 "omit the option, and archive the key first. If it cannot be archived, override that rule with "
                 "archive: allowed in the policy of one run"

@@ -244,8 +244,9 @@ def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:
 
 def _offer_waiver(removal: Removal) -> str:
     """Return the remedy that accepts the loss of a key."""
-    text = "set destroy_unarchived: true in its item to lose it permanently"
-    return offer(text, "set_option", key=age_locations.get_file(removal.key), option="destroy_unarchived", value="true")
+    option, value = ("old_keys", "expendable") if removal.is_due_predecessor else ("destroy_unarchived", "true")
+    text = f"set {option}: {value} in its item to lose it permanently"
+    return offer(text, "set_option", key=age_locations.get_file(removal.key), option=option, value=value)
 
 
 def _offer_archiving(removal: Removal) -> str:

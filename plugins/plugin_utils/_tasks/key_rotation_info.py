@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import planned_keys, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import InspectedKey, PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.predecessor_plans import is_expendable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
@@ -105,7 +106,8 @@ def keep_unrecoverable(task: _Task, planned: Iterable[PlannedKey]) -> list[str]:
                     reason="it is an old key whose retention period has passed",
                     sealed_key=old["archived"],
                     is_signing_key=key.row["usage"] in SIGNING,
-                    is_waived=key.inspected.item["destroy_unarchived"],
+                    is_waived=is_expendable(key.inspected.item, old_plan["signs"]),
+                    is_due_predecessor=True,
                 )
             )
     if not removals:

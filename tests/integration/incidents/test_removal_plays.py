@@ -111,7 +111,7 @@ def test_compromise_removes_a_stolen_key_of_former_agents_only_if_waived(site, i
     key_id = _add_archived_key(site)
     site.rotate(key_id)
     site.replace_quorum()
-    site.keys[0]["destroy_unarchived"] = is_waived
+    site.keys[0].update({"old_keys": "expendable"} if is_waived else {"destroy_unarchived": True})
     status, output = site.play(f"compromise -e keyops_compromised_keys={key_id} -e keyops_reason=stolen")
     assert site.has(key_id) != is_waived, output[-2000:]
     assert (status == 0) == is_waived, output[-2000:]

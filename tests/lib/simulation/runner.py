@@ -140,11 +140,16 @@ class Simulation:
         return step
 
     def _record_accepted_losses(self) -> None:
-        """Record that ``destroy_unarchived`` accepts the loss of an item's key, its successor and its predecessors."""
+        """Record the losses that items accept: of all their keys, or with ``old_keys`` of their predecessors."""
         for host in self.world.hosts:
             paths = tuple(item["key"] for item in host.items.values() if item.get("destroy_unarchived"))
             for copy in self.state.copies:
                 copy.key.is_loss_accepted |= copy.path.startswith(paths)
+
+            paths = tuple(item["key"] for item in host.items.values() if item.get("old_keys") == "expendable")
+            for copy in self.state.copies:
+                is_predecessor = copy.path.startswith(paths) and copy.path.endswith(copy.key.key_id[:16])
+                copy.key.is_loss_accepted |= is_predecessor
 
     def list_declared_keys(self) -> list[Key]:
         """Return the keys that are at the paths of the inventory's items, in the order of their creation."""

@@ -103,6 +103,41 @@ def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation,
 
 
 @pytest.mark.system
+def test_an_unreadable_key_is_left_to_do_although_the_vault_records_another_one_there(simulation):
+    world = simulation.world
+    stolen = world.add_host("old-files").items["old-files"]
+    other = world.add_host("old-files").items["old-files"]
+    stolen["passphrase"] = services.PASSPHRASE
+    assert play(world, "provision").succeeded
+    Path(other["key"]).write_bytes(Path(stolen["key"]).read_bytes())
+
+    outcome = report_theft(world, read_key_id(stolen))
+
+    assert not outcome.succeeded
+    assert f"may use a stolen key, but cannot read {other['key']}" in outcome.screen
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("name", ["old-files", "signing"])
+def test_a_stolen_key_without_an_archive_stays_until_it_is_expendable(simulation, name):
+    world = simulation.world
+    item = world.add_host(name).items[name]
+    item["destroy_unarchived"] = True
+    item.update({"old_keys": "keep"} if name == "signing" else {"archive": False})
+    del item["request"], item["certificate"]
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(item)
+    old = Path(f"{item['key']}.{stolen_id[:16]}")
+
+    assert not report_theft(world, stolen_id).succeeded
+    assert old.exists()
+
+    item.update(destroy_unarchived=False, old_keys="expendable")
+    assert report_theft(world, stolen_id).succeeded
+    assert not old.exists()
+
+
+@pytest.mark.system
 @pytest.mark.parametrize("name", ["www", "mail"])
 def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
     world = simulation.world

@@ -63,7 +63,8 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     option = remedy["option"]
     if option == "lost" and can_recover(simulation, remedy["key_id"]):
         return
-    if option == "destroy_unarchived" and not _may_destroy(simulation, simulation.state.find_key(remedy["key"])):
+    accepts_loss = option in ("destroy_unarchived", "old_keys")
+    if accepts_loss and not _may_destroy(simulation, simulation.state.find_key(remedy["key"])):
         return
     host, name = found
     host.items[name][option] = yaml.safe_load(remedy["value"])

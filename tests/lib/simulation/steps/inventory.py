@@ -22,7 +22,7 @@ _EDITS = {
     "reuse_key": {"reuse_key": True},
     "split_shared": {"split_shared": True},
     "absent": {"state": "absent"},
-    "expendable": {"destroy_unarchived": True},
+    "expendable": {"destroy_unarchived": True, "old_keys": "expendable"},
 }
 #: These also choose a stronger algorithm.
 _ALGORITHM_EDITS = ("algorithm", "regenerate")

@@ -187,7 +187,7 @@ def test_retire_host_keeps_the_signing_key_that_a_rotation_kept(site, directory,
 def test_the_end_of_retention_removes_a_kept_signing_key_that_is_waived(site):
     key_id = _add_signing_key_that_encrypts(site, "keys")
     site.rotate(key_id)
-    site.keys[0]["destroy_unarchived"] = True
+    site.keys[0]["old_keys"] = "expendable"
     site.end_retention()
     assert not site.has(key_id)
 
