@@ -234,7 +234,7 @@ def _remove_old_slots(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> N
         task.vault.require_writable()
     # In check mode, a disk that needs a new key has not got it yet.
     enrolled = [disk for disk in pending if not (task.check_mode and disk.reason)]
-    keyslot_removal.refuse_unrecoverable(task.vault, task.params["recovery_groups"], state, enrolled)
+    keyslot_removal.refuse_unrecoverable(task.vault, task.params["recovery_groups"] or [], state, enrolled)
 
     event_keys = []
     for disk in slot_changes.send(task.call, protocol.REMOVE, state, pending):
