@@ -26,7 +26,9 @@ argument_specs:
         default: []
       __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
         aliases: [keyops_vault]
-        description: The vault, as in the option C(vault) of the modules. Required to archive keys or to generate a signing key.
+        description: >-
+          The vault, as in the option C(vault) of the modules.
+          Required to archive or recover keys. Without it, signing keys are not entered in the signing register.
         type: dict
       keyops_policy:
         description:
