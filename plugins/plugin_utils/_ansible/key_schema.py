@@ -5,7 +5,7 @@
 """Declare the options of an item of ``keyops_keys``, each with the modules that consume it.
 
 This is the only list of these options. Validation and the selection for each module (_keys/declared_keys.py) read it,
-and tests/lib/page_tables.py generates the roles' argument specs and the table in docs/reference/fleet.md from it.
+and tests/lib/page_tables.py generates the roles' argument specs and docs/reference/keys.md from it.
 test_key_schema.py checks that every option reaches each of its consumers.
 
 The roles' argument specs only describe the options. As suboptions, Ansible would validate them itself and print
@@ -15,7 +15,10 @@ passphrases in its error messages.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Annotated, Any, TypedDict, Union, get_type_hints
+from typing import Annotated, Any, Literal, TypedDict, Union, get_type_hints
+
+#: The tables of the reference page. Internal options, which the roles set, are in none of them.
+Topic = Literal["common", "request", "services", "archive", "replacement", "tokens", "internal"]
 
 
 @dataclass(frozen=True)
@@ -25,13 +28,14 @@ class Option:
     Attributes:
         description: One or two sentences of Markdown for the reference table.
         consumers: The names of the modules that consume the option.
+        topic: The table that lists the option.
+        default: The default as Markdown, if it is not the one in the consumers' argument specs.
     """
 
     description: str
     consumers: list[str]
-
-
-_CSR_OPTION = Option("A default for the same option in `request`. Set it there if the key has an issuer.", ["csr"])
+    topic: Topic
+    default: str = ""
 
 
 class DeclaredKey(TypedDict, total=False):
@@ -53,12 +57,14 @@ class DeclaredKey(TypedDict, total=False):
                 "recovery_request",
                 "key_recovery",
             ],
+            "common",
+            default="required",
         ),
     ]
     usage: Annotated[
         str,
         Option(
-            "The key's one usage.",
+            "The key's one [usage](usage.md#the-five-usages).",
             [
                 "private_key",
                 "key_archive",
@@ -68,16 +74,81 @@ class DeclaredKey(TypedDict, total=False):
                 "key_services",
                 "private_key_info",
             ],
+            "common",
+            default="required",
         ),
     ]
     algorithm: Annotated[
-        str, Option("The algorithm and key size. Each usage has a default.", ["private_key", "key_rotation"])
-    ]
-    format: Annotated[
         str,
         Option(
-            "`age` for an [age identity file](age.md).",
-            ["private_key", "key_archive", "key_rotation", "key_services", "private_key_info", "key_recovery"],
+            "The [algorithm and key size](usage.md#the-five-usages). If omitted, an existing key may have any.",
+            ["private_key", "key_rotation"],
+            "common",
+            default="`rsa-3072` for `key_transport`, otherwise `ec-p256`",
+        ),
+    ]
+    request: Annotated[
+        dict[str, Any],
+        Option(
+            "The CSR to write; see [its options](#options-of-request).",
+            ["private_key", "csr", "key_certificate", "key_rotation", "key_services"],
+            "common",
+        ),
+    ]
+    issuer: Annotated[
+        Union[dict[str, Any], bool],
+        Option(
+            "The [CA](certificates.md#issuers) that certifies this key, or `false` for none.",
+            ["key_certificate", "key_rotation"],
+            "common",
+            default="`keyops_issuer`",
+        ),
+    ]
+    certificate: Annotated[
+        str,
+        Option(
+            "The path of the certificate. With an issuer, the CSR `mail.csr` implies `mail.pem`.",
+            [
+                "private_key",
+                "key_archive",
+                "key_certificate",
+                "key_rotation",
+                "key_services",
+                "private_key_info",
+                "key_recovery",
+            ],
+            "common",
+        ),
+    ]
+    reload: Annotated[
+        list[str],
+        Option("The services to reload after the key or its certificate has changed.", ["key_services"], "common"),
+    ]
+    owner: Annotated[
+        str,
+        Option(
+            "The user who owns the key file.",
+            ["private_key", "key_rotation", "key_recovery"],
+            "common",
+            default="the user of the task",
+        ),
+    ]
+    group: Annotated[
+        str,
+        Option(
+            "The group that owns the key file.",
+            ["private_key", "key_rotation", "key_recovery"],
+            "common",
+            default="the system's default",
+        ),
+    ]
+    mode: Annotated[
+        str,
+        Option(
+            "The permissions of the key file.",
+            ["private_key", "key_rotation", "key_recovery"],
+            "common",
+            default="`'0600'`",
         ),
     ]
     passphrase: Annotated[
@@ -95,83 +166,85 @@ class DeclaredKey(TypedDict, total=False):
                 "lost_key_info",
                 "key_recovery",
             ],
+            "common",
         ),
     ]
-    mode: Annotated[str, Option("The permissions of the key file.", ["private_key", "key_rotation", "key_recovery"])]
-    owner: Annotated[str, Option("The user who owns the key file.", ["private_key", "key_rotation", "key_recovery"])]
-    group: Annotated[str, Option("The group that owns the key file.", ["private_key", "key_rotation", "key_recovery"])]
-    state: Annotated[str, Option("`absent` removes the key; the other modules then skip the item.", ["private_key"])]
-    regenerate: Annotated[str, Option("When to replace an existing key that does not match the item.", ["private_key"])]
-    lost: Annotated[str, Option("`replace` generates a new key where an archived one is missing.", ["private_key"])]
+    format: Annotated[
+        str,
+        Option(
+            "`age` for an [age identity file](age.md).",
+            ["private_key", "key_archive", "key_rotation", "key_services", "private_key_info", "key_recovery"],
+            "common",
+        ),
+    ]
+    state: Annotated[
+        str, Option("`absent` [removes the key](usage.md#removing-or-replacing-a-key).", ["private_key"], "replacement")
+    ]
+    regenerate: Annotated[
+        str,
+        Option(
+            "[When to replace](usage.md#existing-keys-and-regenerate) an existing key that does not match the item.",
+            ["private_key"],
+            "replacement",
+        ),
+    ]
+    lost: Annotated[
+        str, Option("`replace` generates a new key where an archived one is missing.", ["private_key"], "replacement")
+    ]
     destroy_unarchived: Annotated[
-        bool, Option("Allow removing a decryption key that cannot be recovered.", ["private_key", "key_rotation"])
+        bool,
+        Option(
+            "Allow removing a decryption key that cannot be recovered.", ["private_key", "key_rotation"], "replacement"
+        ),
     ]
     archive: Annotated[
         Union[bool, str],
-        Option("`false` excludes a nonsigning key from the archive.", ["private_key", "key_archive", "key_rotation"]),
+        Option(
+            "`false` excludes a nonsigning key from the archive.",
+            ["private_key", "key_archive", "key_rotation"],
+            "archive",
+            default="`true`",
+        ),
     ]
     key_owner: Annotated[
         str,
         Option(
-            "The person or service that the key belongs to, instead of `keyops_key_owner`.",
+            "The person or service that the key belongs to.",
             ["key_archive", "lost_key_info"],
+            "archive",
+            default="`keyops_key_owner`, or the host's name",
         ),
     ]
     accept_declared_usage: Annotated[
-        bool, Option("Trust `usage` for an existing key that has no other usage evidence.", ["key_archive"])
+        bool, Option("Trust `usage` for an existing key that has no other usage evidence.", ["key_archive"], "archive")
     ]
     certificates: Annotated[
         list[str],
         Option(
-            "More certificates and CSRs of the key, as usage evidence.",
+            "More certificates and CSRs of the key, as [usage evidence](usage.md#evidence).",
             ["private_key", "key_archive", "private_key_info"],
+            "archive",
         ),
-    ]
-    request: Annotated[
-        dict[str, Any],
-        Option(
-            "The CSR, with the suboptions of `keys` in `csr`: `path`, `subject` and others.",
-            ["private_key", "csr", "key_certificate", "key_rotation", "key_services"],
-        ),
-    ]
-    issuer: Annotated[
-        Union[dict[str, Any], bool],
-        Option(
-            "The CA that certifies this key instead of `keyops_issuer`, or `false` for none.",
-            ["key_certificate", "key_rotation"],
-        ),
-    ]
-    certificate: Annotated[
-        str,
-        Option(
-            "The path of the certificate. The default for the CSR `mail.csr` is `mail.pem`.",
-            [
-                "private_key",
-                "key_archive",
-                "key_certificate",
-                "key_rotation",
-                "key_services",
-                "private_key_info",
-                "key_recovery",
-            ],
-        ),
-    ]
-    reload: Annotated[
-        list[str], Option("The services to reload after the key or its certificate has changed.", ["key_services"])
     ]
     restart: Annotated[
-        list[str], Option("The services to restart after the key or its certificate has changed.", ["key_services"])
+        list[str],
+        Option("The services to restart after the key or its certificate has changed.", ["key_services"], "services"),
     ]
     verify: Annotated[
         dict[str, Any],
-        Option("How the host checks that the services use a new key: by `port` or by `command`.", ["key_services"]),
+        Option(
+            "How the host checks that the services use a new key: by `port` or by `command`.",
+            ["key_services"],
+            "services",
+        ),
     ]
-    leaf: Annotated[str, Option("A file to maintain with the key's certificate alone.", ["key_services"])]
+    leaf: Annotated[str, Option("A file to maintain with the key's certificate alone.", ["key_services"], "services")]
     chain: Annotated[
         str,
         Option(
             "A file to maintain with the intermediate CA certificates.",
             ["key_rotation", "key_services", "private_key_info"],
+            "services",
         ),
     ]
     fullchain: Annotated[
@@ -179,6 +252,7 @@ class DeclaredKey(TypedDict, total=False):
         Option(
             "A file to maintain with the certificate and its chain.",
             ["key_rotation", "key_services", "private_key_info"],
+            "services",
         ),
     ]
     rotation_dir: Annotated[
@@ -186,18 +260,25 @@ class DeclaredKey(TypedDict, total=False):
         Option(
             "A separate directory for the key's successor and predecessors, and for a CA's response.",
             ["key_archive", "key_certificate", "key_rotation", "key_services", "private_key_info"],
+            "replacement",
+            default="the key's directory",
         ),
     ]
-    reuse_key: Annotated[bool, Option("Keep the key when only its certificate is due.", ["key_rotation"])]
+    reuse_key: Annotated[
+        bool, Option("Keep the key when only its certificate is due.", ["key_rotation"], "replacement")
+    ]
     old_keys: Annotated[
         str,
         Option(
             "`keep` keeps all replaced keys; `expendable` lets retention and `compromise` remove unrecoverable ones.",
             ["key_rotation"],
+            "replacement",
+            default="`auto`",
         ),
     ]
     split_shared: Annotated[
-        bool, Option("Allow rotating this copy of a decryption key that other hosts share.", ["key_rotation"])
+        bool,
+        Option("Allow rotating this copy of a decryption key that other hosts share.", ["key_rotation"], "replacement"),
     ]
     pin: Annotated[
         str,
@@ -213,34 +294,71 @@ class DeclaredKey(TypedDict, total=False):
                 "recovery_request",
                 "key_recovery",
             ],
+            "tokens",
         ),
     ]
-    unwrap: Annotated[bool, Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key"])]
+    unwrap: Annotated[
+        bool, Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key"], "tokens")
+    ]
     accept_findings: Annotated[
-        list[str], Option("The properties that the token is not required to enforce.", ["private_key"])
+        list[str], Option("The properties that the token is not required to enforce.", ["private_key"], "tokens")
     ]
     extractable: Annotated[
-        bool, Option("Allow the token to wrap the key after it has been recovered.", ["key_recovery"])
+        bool, Option("Allow the token to wrap the key after it has been recovered.", ["key_recovery"], "tokens")
     ]
     certificates_path: Annotated[
-        str, Option("A PEM file for all archived certificates of the recovered key.", ["key_recovery"])
+        str, Option("A PEM file for all archived certificates of the recovered key.", ["key_recovery"], "archive")
     ]
-    path: Annotated[str, Option("Accepted for compatibility; `request.path` always overrides it.", ["csr"])]
-    subject: Annotated[object, _CSR_OPTION]
-    subject_alt_name: Annotated[list[str], _CSR_OPTION]
-    extended_key_usage: Annotated[list[str], _CSR_OPTION]
-    extensions: Annotated[list[dict[str, Any]], _CSR_OPTION]
-    certificate_authority: Annotated[bool, _CSR_OPTION]
-    tls_feature: Annotated[list[str], _CSR_OPTION]
-    challenge_password: Annotated[str, _CSR_OPTION]
-    possession: Annotated[dict[str, Any], _CSR_OPTION]
-    require_receipt: Annotated[bool, _CSR_OPTION]
-    place: Annotated[str, Option("Set by rotation: the key's final path, for the archive record.", ["key_archive"])]
+    path: Annotated[str, Option("The absolute path of the CSR.", ["csr"], "request", default="required")]
+    subject: Annotated[
+        object, Option("The distinguished name: `CN=mail, O=Example` or `{CN: mail, O: Example}`.", ["csr"], "request")
+    ]
+    subject_alt_name: Annotated[
+        list[str],
+        Option(
+            "Names such as `DNS:www.example.com`, `IP:192.0.2.1` and `email:anna@example.com`.",
+            ["csr"],
+            "request",
+            default="[from `subject`](certificates.md#subject-alternative-names)",
+        ),
+    ]
+    extended_key_usage: Annotated[
+        list[str],
+        Option("Purposes that [the usage allows](usage.md#the-five-usages), such as `serverAuth`.", ["csr"], "request"),
+    ]
+    extensions: Annotated[
+        list[dict[str, Any]],
+        Option("More extensions, each with `oid`, `value` (hexadecimal DER) and `critical`.", ["csr"], "request"),
+    ]
+    certificate_authority: Annotated[bool, Option("Request a CA certificate.", ["csr"], "request")]
+    tls_feature: Annotated[list[str], Option("`[status_request]` requests OCSP Must-Staple.", ["csr"], "request")]
+    challenge_password: Annotated[str, Option("The enrolment password for SCEP and NDES.", ["csr"], "request")]
+    possession: Annotated[
+        dict[str, Any],
+        Option(
+            "The `key` and `certificate` that sign the CSR of a [key that cannot "
+            "sign](usage.md#csrs-for-encryption-keys).",
+            ["csr"],
+            "request",
+        ),
+    ]
+    require_receipt: Annotated[
+        bool, Option("`false` allows a CSR for a nonsigning key that is not archived.", ["csr"], "request")
+    ]
+    place: Annotated[
+        str, Option("Set by rotation: the key's final path, for the archive record.", ["key_archive"], "internal")
+    ]
     sealed: Annotated[
-        bool, Option("Set by rotation: `false` keeps a successor's label on a token changeable.", ["private_key"])
+        bool,
+        Option(
+            "Set by rotation: `false` keeps a successor's label on a token changeable.", ["private_key"], "internal"
+        ),
     ]
     issuer_id: Annotated[
-        str, Option("Derived from `issuer`: the issuer's identity, whose change rotates the key.", ["key_rotation"])
+        str,
+        Option(
+            "Derived from `issuer`: the issuer's identity, whose change rotates the key.", ["key_rotation"], "internal"
+        ),
     ]
 
 

@@ -132,12 +132,10 @@ def _check_option_names(item: DeclaredKey) -> None:
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
     _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
-    _refuse_unknown_options(item, set(request), set(_get_suboptions("csr")), "request: ")
+    _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
     verify = item.get("verify")
     if isinstance(verify, Mapping):
-        _refuse_unknown_options(
-            item, set(verify), set(_get_suboptions("key_services")["verify"]["options"]), "verify: "
-        )
+        _refuse_unknown_options(item, set(verify), set(get_suboptions("key_services")["verify"]["options"]), "verify: ")
 
 
 def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
@@ -174,7 +172,7 @@ def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: 
             warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
 
 
-def _get_suboptions(module: str) -> ArgumentSpec:
+def get_suboptions(module: str) -> ArgumentSpec:
     """Return the argument spec for one item of a module's option ``keys``."""
     return _MODULES[module]["keys"]["options"]
 
