@@ -81,7 +81,7 @@ def find_weak_layer_keys(
         yield Finding(
             finding_kinds.POLICY_VIOLATION,
             location="recovery groups",
-            detail=f"{text}. Rule {violation.rule}: {violation.allowed} (source: {violation.source})",
+            detail=f"{text}. {violation.describe_rule()}",
             subject=text,
             severity=violation.severity,
             remedy=f"To replace that key, {violation.remedy}.",

@@ -47,7 +47,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import (
+    Policy,
+    Violation,
+    describe_source,
+)
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
@@ -376,7 +380,8 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
         detail = f"its usage is {usage.name}.{obstacle}"
         severity = ""
     elif rule and rule.value == "required":
-        detail = f"its usage is {usage.name}, and the policy requires its archive (source: {rule.source}).{obstacle}"
+        source = describe_source(rule.source)
+        detail = f"its usage is {usage.name}, and the policy requires its archive{source}.{obstacle}"
         severity = rule.severity
     elif rule and rule.value == "allowed" and not has_opted_out:
         detail = f"its usage is {usage.name}; the policy allows an archive, but does not require it.{obstacle}"
@@ -472,10 +477,8 @@ def _build_violation_finding(key: ObservedKey, violation: Violation, prefix: str
     """Convert a policy violation to a finding. ``prefix`` and ``suffix`` surround the violation's text."""
     rule_name = violation.rule.rsplit(".", 1)[-1]
     kind = _KIND_BY_RULE.get(rule_name, finding_kinds.POLICY_VIOLATION)
-    detail = (
-        f"{prefix}{violation.text}{suffix}. Rule {violation.rule}: {violation.allowed} (source: {violation.source})"
-    )
-    subject = f"{prefix}{violation.rule} {violation.text}"
+    detail = f"{prefix}{violation.text}{suffix}. {violation.describe_rule()}"
+    subject = f"{prefix}{violation.usage_rule} {violation.text}"
     remedy = _format_sentence(violation.remedy)
     return Finding(kind, key.host, key.location, key.key_id or "", detail, subject, violation.severity, remedy)
 

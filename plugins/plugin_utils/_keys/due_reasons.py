@@ -55,7 +55,8 @@ def find_key_reasons(
     end = periods.add_period(generated, rule.value)
     if due_dates.compute_due_time(generated, end, criteria.ahead) <= criteria.now:
         is_overdue = due_dates.compute_overdue_time(generated, end, criteria.ahead) <= criteria.now
-        yield Reason(f"its usage period ({rule.value}, {rule.source}) ends at {times.format_time(end)}", is_overdue)
+        period = f"{rule.value}, {rule.source}" if rule.source else rule.value
+        yield Reason(f"its usage period ({period}) ends at {times.format_time(end)}", is_overdue)
 
 
 def find_certificate_reasons(

@@ -44,9 +44,10 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
     """
     refusals = []
     warnings = []
-    for location, violation in dict.fromkeys(violations):  # without duplicates
-        message = f"{location}: {violation.message()}"
-        if violation.enforced:
+    # Without duplicates, such as those of one rule of all_usages for several usages.
+    messages = {f"{location}: {violation.message()}": violation.enforced for location, violation in violations}
+    for message, is_enforced in messages.items():
+        if is_enforced:
             refusals.append(message)
         else:
             warnings.append(message)

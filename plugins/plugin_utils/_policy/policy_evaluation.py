@@ -392,7 +392,8 @@ def _build_violation(rule: Rule | None, usage: str | None, text: str, remedy: st
         value = ", ".join(value) or "nothing"
     section = "all_usages" if usage in (None, "conflict") else f"usages.{usage}"
     return Violation(
-        rule=f"{section}.{rule.name}",
+        rule=rule.path,
+        usage_rule=f"{section}.{rule.name}",
         allowed=f"{verb} {value}",
         text=text,
         source=rule.source,

@@ -14,6 +14,7 @@ a policy's own ``all_usages`` also replaces its profile's rules for single usage
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from types import MappingProxyType
@@ -46,16 +47,18 @@ _DEFAULT_SEVERITIES = {
 }
 _NEVER_ENFORCED = ("deprecated_algorithms",)
 
-#: The origin of the rules in a document without a name. They are never attributed to the profile that it extends.
+#: What the audit returns as the name of a policy that has none. Messages omit it.
 _UNNAMED = "the unnamed policy"
 
 _NEVER_ARCHIVE_RULE = Rule(
     name="archive",
+    section="",
     value="never",
     source="keyops.lifecycle, rule 1 (a signing key is never archived)",
     severity="critical",
     enforced=True,
     origin="keyops.lifecycle",
+    is_inherited=True,
 )
 
 
@@ -115,7 +118,7 @@ def _format_errors(option: str, errors: list[policy_schema.SchemaProblem]) -> st
 @cache
 def load_profile(name: str) -> Policy:
     """Return the built-in policy (profile) of this name. Its document is validated by the tests, not here."""
-    return _build_policy(read_profile(name))
+    return _build_policy(read_profile(name), is_profile=True)
 
 
 def read_profile(name: str) -> dict[str, Any]:
@@ -125,13 +128,13 @@ def read_profile(name: str) -> dict[str, Any]:
     return yaml.load(text, Loader=loader)  # noqa: S506  # both are safe loaders
 
 
-def _build_policy(document: Mapping[str, Any]) -> Policy:
+def _build_policy(document: Mapping[str, Any], is_profile: bool = False) -> Policy:
     """Build a policy by applying a valid document's rules to those of the profile that it extends, if any."""
     base = None
     if "extends" in document:
         base = load_profile(document["extends"])
     name = str(document.get("name") or _UNNAMED)
-    own_rules = list(_read_own_rules(document, name))
+    own_rules = list(_read_own_rules(document))
 
     rules: dict[str | None, dict[str, Rule]] = {}
     for usage in (None, *USAGES):
@@ -140,9 +143,9 @@ def _build_policy(document: Mapping[str, Any]) -> Policy:
         if rule is None:
             rules[usage].pop(rule_name, None)
         else:
-            rules[usage][rule_name] = rule
+            rules[usage][rule_name] = replace(rule, is_inherited=True) if is_profile else rule
     for usage in _SIGNING:
-        rules[usage].setdefault("archive", _NEVER_ARCHIVE_RULE)
+        rules[usage].setdefault("archive", replace(_NEVER_ARCHIVE_RULE, section=f"usages.{usage}"))
 
     display_name = name
     if base and not document.get("name"):
@@ -158,24 +161,25 @@ def _build_policy(document: Mapping[str, Any]) -> Policy:
     return Policy(display_name, tuple(origins), MappingProxyType(frozen_rules))
 
 
-def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
+def _read_own_rules(document: Mapping[str, Any]) -> Iterator[tuple[str | None, str, Rule | None]]:
     """Yield the key usage, rule name and rule for everything that a policy document sets itself, without inheriting.
 
-    The section ``all_usages`` comes first. The rule is None where the document removes an inherited rule. ``name`` is
-    the policy's name.
+    The section ``all_usages`` comes first. The rule is None where the document removes an inherited rule. The rules
+    of a document without a name have no origin: they are never attributed to the profile that it extends.
     """
-    fallback_source = name if name == _UNNAMED else f"policy {name}"
+    name = str(document.get("name") or "")
+    fallback_source = f"policy {name}" if name else ""
     source = str(document.get("source", fallback_source))
 
     for rule_name, definition in document.get("all_usages", {}).items():
         for usage in (None, *USAGES):
-            yield usage, rule_name, _read_rule(rule_name, definition, source, name)
+            yield usage, rule_name, _read_rule("all_usages", rule_name, definition, source, name)
     for usage, definitions in document.get("usages", {}).items():
         for rule_name, definition in definitions.items():
-            yield usage, rule_name, _read_rule(rule_name, definition, source, name)
+            yield usage, rule_name, _read_rule(f"usages.{usage}", rule_name, definition, source, name)
 
 
-def _read_rule(name: str, definition: object, default_source: str, origin: str) -> Rule | None:
+def _read_rule(section: str, name: str, definition: object, default_source: str, origin: str) -> Rule | None:
     """Parse a policy rule that is written as a bare value or as a dictionary; return None if its value is null.
 
     Args:
@@ -192,6 +196,7 @@ def _read_rule(name: str, definition: object, default_source: str, origin: str) 
     default_severity = _DEFAULT_SEVERITIES.get(name, "medium")
     return Rule(
         name=name,
+        section=section,
         value=value,
         source=str(members.get("source", default_source)),
         severity=str(members.get("severity", default_severity)),

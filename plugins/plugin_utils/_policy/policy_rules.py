@@ -27,21 +27,34 @@ class Rule:
 
     Attributes:
         name: The rule's name in policy.schema.json, such as ``algorithms``.
+        section: Where its document has it: ``all_usages``, or for example ``usages.signature``.
         value: A string, a number or a tuple of strings.
-        source: The basis of the rule: a standard and its section, or a team's own policy.
+        source: The basis of the rule: a standard and its section, or a team's own policy. Empty if there is none.
         severity: The severity of the audit's finding if the rule is violated.
         enforced: Whether modules reject a violation. Otherwise they warn.
-        origin: The name of the profile or policy that set the rule.
+        origin: The name of the profile or policy that set the rule. Empty if the policy has no name.
         note: An explanation for readers, or an empty string.
+        is_inherited: Whether it comes from a built-in profile, and not from the user's document.
     """
 
     name: str
+    section: str
     value: Any
     source: str
     severity: str
     enforced: bool
     origin: str
     note: str = ""
+    is_inherited: bool = False
+
+    @property
+    def path(self) -> str:
+        """The rule's path in the document that set it, such as ``all_usages.algorithms``."""
+        return f"{self.section}.{self.name}"
+
+    def cite(self) -> str:
+        """Return the rule with its value, origin and source, for a message."""
+        return _cite(self.path, str(self.value), self.origin, self.source)
 
 
 @dataclass(frozen=True)
@@ -71,16 +84,17 @@ class Violation:
     """The violation of one rule. It contains only public facts.
 
     Attributes:
-        rule: The rule's path in a policy document, such as ``usages.key_transport.algorithms``.
+        rule: The rule's path in the document that set it, such as ``all_usages.algorithms``.
+        usage_rule: The rule's path below the key's usage, wherever it was set. It is part of a finding's fingerprint.
         allowed: A description of what the rule allows.
         text: The problem, as one sentence without a full stop. It is part of a finding's fingerprint, so a change of
             wording would invalidate acceptances that refer to the fingerprint.
-        source, severity, enforced: The rule's values of the same names.
+        source, severity, enforced, origin: The rule's values of the same names.
         remedy: The advice for the user, as one sentence without a full stop.
-        origin: The name of the profile or policy that set the rule.
     """
 
     rule: str
+    usage_rule: str
     allowed: str
     text: str
     source: str
@@ -91,5 +105,23 @@ class Violation:
 
     def message(self) -> str:
         """Return the problem, the violated rule and the remedy in one line."""
-        rule = f"rule {self.rule}: {self.allowed}; set by {self.origin}; source: {self.source}"
-        return f"{self.text} ({rule}); {self.remedy}"
+        return f"{self.text} ({_cite(self.rule, self.allowed, self.origin, self.source)}); {self.remedy}"
+
+    def describe_rule(self) -> str:
+        """Return the violated rule as a sentence for an audit finding, without a full stop."""
+        return f"Rule {self.rule}: {self.allowed}{describe_source(self.source)}"
+
+
+def _cite(path: str, value: str, origin: str, source: str) -> str:
+    """Return a rule's path and value for a message, with its origin and source if it has them."""
+    parts = [f"rule {path}: {value}"]
+    if origin:
+        parts.append(f"set by {origin}")
+    if source:
+        parts.append(f"source: {source}")
+    return "; ".join(parts)
+
+
+def describe_source(source: str) -> str:
+    """Return a rule's source in parentheses, to append to a sentence; "" if it has none."""
+    return f" (source: {source})" if source else ""

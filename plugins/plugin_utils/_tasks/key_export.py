@@ -200,10 +200,7 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
         return []
 
     restriction = "must not be exported" if rule.value == "never" else "may be exported only into a token"
-    message = (
-        f"{row['dest']}: a key of this usage {restriction} (rule usages.{row['usage']}.export: "
-        f"{rule.value}; set by {rule.origin}; source: {rule.source})"
-    )
+    message = f"{row['dest']}: a key of this usage {restriction} ({rule.cite()})"
     if rule.enforced:
         raise PolicyRefused(f"refused by the policy, and nothing was changed: {message}")
     return [message]

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import datetime
+import hashlib
 
 import pytest
 from auditing import gathered_facts as made
@@ -102,3 +103,18 @@ def test_fingerprints_stay(audit):
     first, second = (audit({"web1": host})["audit"]["findings"] for dummy in range(2))
     assert [row["fingerprint"] for row in first] == [row["fingerprint"] for row in second]
     assert len({row["fingerprint"] for row in first}) == len(first)
+
+
+def test_fingerprint_does_not_depend_on_the_section_of_a_rule(audit) -> None:
+    host = made.Host()
+    host.key("/etc/tls.key", usage="authentication")
+    rules = {"protection": ["token"]}
+    rows = []
+    for policy in ({"all_usages": rules}, {"usages": {"authentication": rules}}):
+        rows += [row for row in audit({"web1": host}, policy=policy)["audit"]["findings"] if row["id"] == "KL023"]
+
+    general, specific = rows
+    assert general["detail"] == "The key is stored in a file. Rule all_usages.protection: allows token"
+    subject = "usages.authentication.protection the key is stored in a file"
+    released = hashlib.sha256("\0".join(["KL023", "web1", "/etc/tls.key", general["key_id"], subject]).encode())
+    assert general["fingerprint"] == specific["fingerprint"] == released.hexdigest()[:20]

@@ -16,6 +16,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
@@ -67,12 +68,36 @@ def last_event(scene: story.Scene) -> tuple[str, str, str]:
 def test_a_key_that_breaks_a_rule_is_not_made(scene: story.Scene, options: dict, rules: dict, rule: str) -> None:
     host = scene.machine("mail1")
     policy = {"usages": {"signature": rules}}
-    with pytest.raises(PolicyRefused, match=rf"usages\.signature\.{rule}: .*source: the unnamed policy"):
+    with pytest.raises(PolicyRefused, match=rf"usages\.signature\.{rule}: allows [^;]+\); "):
         host.run("private_key", keys=[key(host, key=str(host.folder / "good")), key(host, **options)], policy=policy)
     assert host.calls == [], "the host was not called"
     assert not list(host.folder.iterdir())
     action, outcome, detail = last_event(scene)
     assert (action, outcome) == ("provision", "refused") and detail.startswith("PolicyRefused: ")
+
+
+def test_refusal_cites_the_rule_where_the_user_wrote_it(scene: story.Scene) -> None:
+    host = scene.machine("mail1")
+    with pytest.raises(PolicyRefused) as refusal:
+        host.run("private_key", keys=[key(host)], policy={"all_usages": {"protection": ["token"]}})
+    assert "(rule all_usages.protection: allows token); generate" in str(refusal.value)
+
+
+def test_rule_for_all_usages_is_cited_once() -> None:
+    group = RecoveryGroup("office", 2, ())
+    policy = {"all_usages": {"minimum_threshold": 3}}
+    with pytest.raises(PolicyRefused) as refusal:
+        policy_enforcement.check_recovery_groups(policy, [], ["key_transport", "key_agreement"], [group])
+    assert str(refusal.value).count("rule all_usages.minimum_threshold") == 1
+
+
+def test_refused_export_cites_the_rule_where_the_user_wrote_it(scene: story.Scene) -> None:
+    host = scene.machine("mail1")
+    scene.generate(host)
+    keys = [{"key": str(host.folder / "mail.key")}]
+    export = {"keys": keys, "dest": str(host.folder / "mail.p12"), "password": "a long password for this test"}
+    with pytest.raises(PolicyRefused, match=r"\(rule all_usages\.export: never\)$"):
+        host.run("key_export", exports=[export], policy={"all_usages": {"export": "never"}})
 
 
 def test_every_violation_is_told_at_once(scene: story.Scene) -> None:

@@ -91,10 +91,10 @@ def test_a_policy_without_a_profile_has_its_own_rules_and_rule_1() -> None:
 def test_rules_of_a_document_without_a_name_are_not_the_profiles() -> None:
     policy = policy_loading.load_policy({"extends": "default", "all_usages": {"algorithms": ["rsa-4096"]}})
     (broken,) = policy_evaluation.evaluate_algorithm(policy, "signature", "ed25519")
-    assert broken.origin == broken.source == "the unnamed policy"
+    assert broken.origin == broken.source == ""
     assert policy.name == "default, with rules of its own"
     assert policy.origins == ("default", "the unnamed policy")
-    assert policy.get_rules("signature")["archive"].origin != "the unnamed policy"
+    assert policy.get_rules("signature")["archive"].origin == "default"
     sourced = policy_loading.load_policy(
         {"usages": {"signature": {"algorithms": ["rsa-4096"]}}, "source": "key policy, 4"}
     )
