@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What awx.md and schedule.md tell to write down is what the tools and the collection take."""
+"""What awx.md tells to write down is what the tools and the collection take."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ansible_collections.keyops.lifecycle.plugins.doc_fragments.vault import ModuleDocFragment
 
@@ -80,11 +79,3 @@ def test_the_credential_injects_what_the_vault_option_reads() -> None:
     used = set(re.findall(r"{{ (\w+) }}", " ".join([*injectors["env"].values(), *injectors["file"].values()])))
     assert used == {field["id"] for field in inputs["fields"]} == set(inputs["required"])
     assert {field["id"] for field in inputs["fields"] if field.get("secret")} == {"role_id", "secret_id"}
-
-
-def test_the_scheduled_jobs_of_the_example_are_jobs() -> None:
-    play = blocks("schedule.md")[0][0]
-    spec = yaml.safe_load((ROOT / "roles/schedule/meta/argument_specs.yml").read_text())
-    options = spec["argument_specs"]["main"]["options"]
-    variables = {name: value for name, value in play["vars"].items() if name.startswith("keyops_")}
-    assert ArgumentSpecValidator(options).validate(variables).error_messages == []

@@ -1,0 +1,35 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The play of docs/how-to/schedule-archival.md describes jobs that the role schedule accepts."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+import yaml
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+
+from ansible_collections.keyops.lifecycle.plugins.filter.cron_problem import explain_cron_problem
+
+CHECKOUT = Path(__file__).parents[3]
+PAGE = (CHECKOUT / "docs/how-to/schedule-archival.md").read_text()
+(EXAMPLE,) = re.findall(r"^```yaml\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
+(PLAY,) = yaml.safe_load(EXAMPLE)
+
+
+def test_the_variables_match_the_argument_spec() -> None:
+    specs = yaml.safe_load((CHECKOUT / "roles/schedule/meta/argument_specs.yml").read_text())
+    options = specs["argument_specs"]["main"]["options"]
+    variables = {name: value for name, value in PLAY["vars"].items() if name.startswith("keyops_")}
+    assert ArgumentSpecValidator(options).validate(variables).error_messages == []
+
+
+@pytest.mark.parametrize("job", PLAY["vars"]["keyops_schedule_jobs"], ids=lambda job: job["name"])
+def test_each_job_has_a_playbook_and_a_valid_cron_schedule(job: dict) -> None:
+    playbook = job["playbook"].removeprefix("keyops.lifecycle.")
+    assert (CHECKOUT / "playbooks" / f"{playbook}.yml").is_file()
+    assert explain_cron_problem(job["cron"]) == ""
