@@ -49,6 +49,7 @@
       keyops.lifecycle.private_key: &removal
         keys: "{{ __keyops_retirement.results | keyops.lifecycle.retired_keys(__keyops_declared) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
+        policy: "{{ keyops_policy | default(omit) }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       check_mode: true

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.archive_status import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultInfoAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.archive_status import run
 
@@ -15,6 +16,7 @@ class ActionModule(VaultInfoAction):
     """Report whether archived keys can be recovered today."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     path_options = ("dest",)
     process = staticmethod(run)
     presumes_vault = False

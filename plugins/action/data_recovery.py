@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.data_recovery import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.data_recovery import run
 
@@ -15,5 +16,6 @@ class ActionModule(LifecycleAction):
     """Decrypt S/MIME messages, mailboxes and CMS files."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.DATA_RECOVERY,))
     path_options = ("agent_files",)
     process = staticmethod(run)

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.deposit_verification import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Verify a deposit, and sign a receipt."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     path_options = ("signing_key", "receipt")
     recorded = ("digest",)
     process = staticmethod(run)

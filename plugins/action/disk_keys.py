@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.disk_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.disk_keys import run
@@ -16,6 +17,7 @@ class ActionModule(LifecycleAction):
     """Give LUKS volumes archived recovery keys, and check their keyslots."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.KEYSLOT,), policy=(guards.ARCHIVING,))
     process = staticmethod(run)
     vault_guard = DiskVaultGuard
     vault_required = True

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.escrow_deposit import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.escrow_deposit import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Write a deposit for an escrow agency."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.DEPOSIT,), policy=(guards.COPIED_SHARES,))
     path_options = ("signing_key", "dest")
     recorded = ("digest",)
     process = staticmethod(run)

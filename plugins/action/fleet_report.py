@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.fleet_report import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_report import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Write the last audit as an HTML report, SARIF and Prometheus metrics."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     path_options = ("audit_dir", "report_dir", "metrics_file")
     process = staticmethod(run)
     _requires_connection = False

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.freeze_lift import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.freeze_lift import run
 
@@ -15,5 +16,6 @@ class ActionModule(LifecycleAction):
     """Approve unfreezing an archived key, as one of its recovery agents."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     process = staticmethod(run)
     vault_required = True

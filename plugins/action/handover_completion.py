@@ -6,7 +6,12 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.handover_completion import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_policies import HostPolicies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.handover_completion import run
 
@@ -15,6 +20,9 @@ class ActionModule(LifecycleAction):
     """Complete the handover of a departing agent's shares to their successors."""
 
     argument_spec = ARGUMENT_SPEC
-    process = staticmethod(run)
+    declared_guards = guards.Guards(destroys=(), policy=(guards.GROUP_CHANGE,))
     vault_required = True
     _requires_connection = False
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        return run(task, HostPolicies(task.policy, self._templar, self._variables).find)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -23,6 +24,7 @@ class ActionModule(LifecycleAction):
     """Check that a host can be retired, and record its retirement."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.HOST,), policy=(guards.REVOCATION,))
     vault_guard = VaultGuard
     vault_required = True
 

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.invento
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     batch_sizes,
+    guards,
     host_patterns,
     required_hosts,
     variable_names,
@@ -32,6 +33,7 @@ class ActionModule(LifecycleAction):
     """Find mistakes in the variables of a play's hosts."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     _requires_connection = False
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:

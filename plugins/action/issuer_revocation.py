@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.issuer_revocation import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.issuer_revocation import run
 
@@ -16,6 +17,7 @@ class ActionModule(LifecycleAction):
 
     _requires_connection = False
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.REVOCATION,))
     process = staticmethod(run)
     only_reads_vault = True
     accepts_missing_vault = True

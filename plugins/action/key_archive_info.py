@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_archive_info import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultInfoAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive_info import run
 
@@ -15,4 +16,5 @@ class ActionModule(VaultInfoAction):
     """Look up archived keys in the vault."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     process = staticmethod(run)

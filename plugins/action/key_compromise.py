@@ -11,6 +11,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_compromise import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     iterate_host_variables,
 )
@@ -25,6 +26,7 @@ class ActionModule(LifecycleAction):
     """Ban compromised keys and report the remaining steps."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.KEY_IN_SERVICE,), policy=(guards.REVOCATION,))
     path_options = ("certificate", "dest")
     vault_required = True
     _requires_connection = False

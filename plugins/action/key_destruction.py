@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_destruction import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_destruction import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Destroy archived keys after their recovery agents have approved."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.ARCHIVE,), policy=(guards.DESTRUCTION,))
     path_options = ("certificate", "signing_key")
     process = staticmethod(run)
     vault_required = True

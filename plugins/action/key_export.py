@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_export import run
@@ -16,5 +17,6 @@ class ActionModule(LifecycleAction):
     """Export private keys to their owners as PKCS#12 or encrypted PKCS#8, by mail, or to a smart card."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.EXPORTED_FILE,), policy=(guards.EXPORT,))
     process = staticmethod(run)
     vault_guard = VaultGuard

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_import import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_import import run
@@ -16,6 +17,7 @@ class ActionModule(LifecycleAction):
     """Archive the encryption keys in a directory of PKCS#12 files, for many owners."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.ARCHIVING,))
     path_options = ("report",)
     process = staticmethod(run)
     vault_guard = VaultGuard

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.lifecycle_log_info import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultInfoAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.lifecycle_log_info import run
 
@@ -15,5 +16,6 @@ class ActionModule(VaultInfoAction):
     """Read and verify the log of lifecycle events."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     recorded = ("head", "valid")
     process = staticmethod(run)

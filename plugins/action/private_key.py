@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key import run
@@ -16,6 +17,10 @@ class ActionModule(LifecycleAction):
     """Generate, replace or remove private keys that are bound to one usage."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(
+        destroys=(guards.DECRYPTION_KEY, guards.SIGNING_KEY, guards.WAIVED_KEY),
+        policy=(guards.KEY, guards.WAIVER, guards.LATER_ARCHIVE),
+    )
     process = staticmethod(run)
     vault_guard = VaultGuard
     may_make_vault = True

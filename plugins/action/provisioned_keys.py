@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
@@ -21,6 +22,10 @@ class ActionModule(LifecycleAction):
     """Generate, archive and certify the keys of a host in one task."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(
+        destroys=(guards.DECRYPTION_KEY, guards.KEYSLOT, guards.SIGNING_KEY, guards.WAIVED_KEY),
+        policy=(guards.KEY, guards.WAIVER, guards.LATER_ARCHIVE, guards.ARCHIVING, guards.CSR, guards.CERTIFICATE),
+    )
     vault_guard = DiskVaultGuard
     presumes_vault = True
 

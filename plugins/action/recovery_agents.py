@@ -8,7 +8,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.recovery_agents import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_policies import HostPolicies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_agents import run
 
@@ -17,11 +22,17 @@ class ActionModule(LifecycleAction):
     """Converge the archive to the inventory's recovery groups."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(
+        destroys=(guards.REPLACED_SHARES, guards.SHARES_OF_LOST_QUORUM, guards.UNRECOVERABLE_KEY),
+        policy=(guards.GROUP_CHANGE,),
+    )
     path_options = ("letters_dir",)
-    process = staticmethod(run)
     recorded = ("codes",)
     vault_required = True
     _requires_connection = False
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        return run(task, HostPolicies(task.policy, self._templar, self._variables).find)
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault that an option names; ``destroyer_vault`` is optional."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.modules.revoked_certificates import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.revoked_certificates import run
 
@@ -17,6 +18,7 @@ class ActionModule(LifecycleAction):
     """Revoke certificates with a CA's key, and keep its CRL current."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.REVOCATION,))
     process = staticmethod(run)
     accepts_missing_vault = True
     fails_if_unreachable = True

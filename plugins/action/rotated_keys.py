@@ -12,7 +12,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -33,6 +33,10 @@ class ActionModule(LifecycleAction):
     """Rotate the keys of a host that are due, in one task."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(
+        destroys=(guards.DECRYPTION_KEY, guards.KEYSLOT, guards.SIGNING_KEY, guards.WAIVED_KEY),
+        policy=(guards.KEY, guards.WAIVER, guards.NO_ARCHIVE, guards.ARCHIVING, guards.CSR, guards.CERTIFICATE),
+    )
     vault_guard = DiskVaultGuard
     accepts_missing_vault = True
     # A host without keys is usually not contacted, and may have a connection that cannot pipeline.

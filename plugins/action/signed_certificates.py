@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.signed_certificates import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.signed_certificates import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Sign CSRs with a CA's key."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.ISSUED_CERTIFICATE,))
     process = staticmethod(run)
     only_reads_vault = True
     accepts_missing_vault = True

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_certificates import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_certificates import run
 
@@ -15,4 +16,5 @@ class ActionModule(VaultServerAction):
     """Sign CSRs with the PKI secrets engine of a vault server."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.ISSUED_CERTIFICATE,))
     process = staticmethod(run)

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_merge import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_merge import run
 
@@ -15,6 +16,7 @@ class ActionModule(LifecycleAction):
     """Merge agents' signed statements from a copy of the vault."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=(guards.COPIED_SHARES,))
     path_options = ("copy",)
     process = staticmethod(run)
     vault_required = True

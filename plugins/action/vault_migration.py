@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_migration import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_migration import run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
@@ -19,6 +20,7 @@ class ActionModule(LifecycleAction):
     """Migrate the entire content of a vault to another vault."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(guards.COPIED_ARCHIVE,), policy=(guards.COPIED_SHARES,))
     recorded = ("head",)
     process = staticmethod(run)
     _requires_connection = False

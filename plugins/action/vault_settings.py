@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_settings import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_settings import run
 
@@ -19,6 +20,7 @@ class ActionModule(VaultServerAction):
     """Configure a vault server for the archive."""
 
     argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
     process = staticmethod(run)
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:

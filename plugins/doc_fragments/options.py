@@ -47,6 +47,18 @@ options:
     type: raw
 """
 
+    GROUP_POLICY = r"""
+options:
+  policy:
+    description:
+      - The key policy, as in M(keyops.lifecycle.key_archive). A change of a recovery group is refused if it lowers the
+        threshold or the number of agents below the policy's minimum, or adds an agent without the required
+        post-quantum key. Other violations cause warnings.
+      - By default, each archived key is subject to the variable C(keyops_policy) of its host.
+    type: raw
+    version_added: 1.2.0
+"""
+
     AGENT_FILES = r"""
 options:
   agent_files:

@@ -31,6 +31,7 @@ options:
     description: Name of the recovery group that was reshared. O(recovery_groups) must contain its new configuration.
     type: str
 extends_documentation_fragment:
+  - keyops.lifecycle.options.group_policy
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
@@ -113,6 +114,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fa
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.RECOVERY_GROUPS,
+    **_options.POLICY,
     "agent": {"type": "str"},
     "group": {"type": "str"},
 }

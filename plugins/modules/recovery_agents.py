@@ -46,6 +46,7 @@ options:
     description: Heads that the event log must contain before shares are destroyed.
 extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads
+  - keyops.lifecycle.options.group_policy
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
   - keyops.lifecycle.vault.destroyer
@@ -146,6 +147,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fa
 ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.RECOVERY_GROUPS,
+    **_options.POLICY,
     "destroyer_vault": _options.VAULT["vault"],
     "letters_dir": {"type": "path"},
     "unfreeze": {"type": "str"},

@@ -66,6 +66,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     uses_from_yaml,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.guards import Guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -119,7 +120,7 @@ class Guard(Protocol):
 
 
 class LifecycleAction(ModuleRunner):
-    """Base of all action plugins of the collection. Subclasses set ``argument_spec`` and ``process``."""
+    """Base of all action plugins. Subclasses set ``argument_spec``, ``declared_guards`` and ``process``."""
 
     #: If False, the module does all its work on the controller.
     _requires_connection = True
@@ -127,6 +128,8 @@ class LifecycleAction(ModuleRunner):
     _supports_async = False
     #: The module's options as the user sees them, including ``vault`` if it has one.
     argument_spec: ClassVar[dict[str, Any]] = {}
+    #: What the action can destroy, and which rules of a policy apply. Deliberately without a default.
+    declared_guards: ClassVar[Guards]
     #: The task fails without a vault.
     vault_required = False
     #: The vault is always opened read-only.

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PostQuantumLayerRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PostQuantumLayerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs, group_policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import find_kem_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
@@ -75,6 +75,7 @@ class Agenda:
         codes: By digest, the purpose of each code that the officer reads out to the agents.
         problems: The problems that no letter can solve, each with its remedy.
         notes: Notes for the officer that require no action.
+        warnings: The rules of a policy that a planned change violates, and that do not prevent it.
     """
 
     survey: Survey
@@ -90,22 +91,26 @@ class Agenda:
     codes: dict[str, str] = field(default_factory=dict)
     problems: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
 
-def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
+def read_agenda(
+    vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step], find_policy: group_policy.FindPolicy
+) -> Agenda:
     """Compare the key archive with the inventory's recovery groups, and return the work that is due.
 
     The work consists of letters (task files for recovery agents) and of steps for the controller. Nothing is written.
 
     Args:
         unfreezing: By key ID, the operator's requests to lift the block on recovering a key.
+        find_policy: Returns the policy of a host's keys.
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
     agenda.problems.extend(known_heads.list_warnings(vault))
     agenda.problems.extend(builder.describe_lost_agents())
 
-    is_changing = builder.add_agent_changes()
+    is_changing = builder.add_agent_changes(find_policy)
     builder.add_revision_retirements()
     builder.add_open_requests()
     builder.add_unfreezing(unfreezing.values())
@@ -180,7 +185,7 @@ class _AgendaBuilder:
             problems.append(f"{format_key_count(count)} NOT recoverable: {text}. {remedy}")
         return problems
 
-    def add_agent_changes(self) -> bool:
+    def add_agent_changes(self, find_policy: group_policy.FindPolicy) -> bool:
         """Add the next step of each pending change of recovery agents to the to-do list; return whether there is any.
 
         A change is pending where archive records have other agents, or another threshold, than the inventory.
@@ -195,7 +200,7 @@ class _AgendaBuilder:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
 
-        for change in changes:
+        for change in self._select_allowed(changes, changeable, find_policy):
             self.agenda.plan.append(change.describe())
             self.agenda.incoming_agent_ids |= change.collect_incoming_ids()
             if change.is_next:
@@ -205,6 +210,30 @@ class _AgendaBuilder:
             if step.group:  # only the steps of a resharing name a group
                 self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
+
+    def _select_allowed(
+        self,
+        changes: Sequence[change_plan.AgentChange],
+        revisions: ValidRevisions,
+        find_policy: group_policy.FindPolicy,
+    ) -> list[change_plan.AgentChange]:
+        """Return the changes that the policies allow, and report the others as problems.
+
+        Nothing is raised, because the same run delivers the letters for recoveries.
+        """
+        names = {change.difference.group.name for change in changes}
+        desired = [group for name, group in self._groups.items() if name in names]
+        groups = [entry.group for entry in desired]
+        options = [entry.option for entry in desired]
+        try:
+            verdict = group_policy.evaluate(find_policy, groups, options, revisions)
+        except PolicyError as error:
+            self.agenda.problems.append(f"No group can be changed: {error}.")
+            return []
+
+        self.agenda.warnings = verdict.warnings
+        self.agenda.problems += [verdict.explain_refusal(name) for name in verdict.refusals]
+        return [change for change in changes if change.difference.group.name not in verdict.refusals]
 
     def _mark_kem_groups(self, differences: Sequence[change_plan.OutdatedGroup]) -> None:
         """Mark the groups with shares of an ML-KEM key. Written-off keys count: agents on a server process them too."""

@@ -11,11 +11,11 @@ has been archived again to the whole current group.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
+    group_policy,
     handovers,
     missing_steps,
     new_revisions,
@@ -44,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.agent
     read_takeover,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_change import Resharing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_policy import FindPolicy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import MembershipChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
@@ -52,20 +54,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None = None) -> TaskResult:
     """Complete a change of recovery agents by adding revisions with the new agents to the keys' archive records.
 
     The option ``agent`` names a departing agent. Alternatively, ``group`` names a recovery group that has created new
     secret shares for other agents or another threshold.
+
+    Args:
+        find_policy: Returns the policy of a host's keys; by default, the task's.
     """
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
+    find_policy = find_policy or (lambda _host: task.policy)
     if task.params["agent"]:
-        return _replace_agents(task, task.params["agent"])
-    return _replace_group(task)
+        return _replace_agents(task, task.params["agent"], find_policy)
+    return _replace_group(task, find_policy)
 
 
-def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
+def _replace_agents(task: ControllerTask[protocol.Options], name: str, find_policy: FindPolicy) -> TaskResult:
     """Replace the named recovery agent with their successor in all keys' archive records; return the task's result.
 
     Records are never modified, so each one gets a new revision.
@@ -96,6 +102,7 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
             for takeover in accepted:
                 takeover.add_signers(handovers.list_group_member_ids(valid, departing_id))
         change = build_agent_change(name, takeovers, valid, in_use)
+        warnings += _check_policy(task, find_policy, groups, _find_groups_with(departing_ids, in_use), in_use)
         results += _apply_change(task, valid, in_use, change, kem_recipients)
 
     still_listed = named_ids - departing_ids
@@ -115,7 +122,7 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
     return add_warnings(result, warnings)
 
 
-def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
+def _replace_group(task: ControllerTask[protocol.Options], find_policy: FindPolicy) -> TaskResult:
     """Add archive record revisions that replace a recovery group with its new definition in the inventory.
 
     The option ``group`` names the group. Return the task's result.
@@ -138,10 +145,36 @@ def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
     results: list[protocol.Row] = []
     for valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         resharing.add_signers(chain.from_iterable(valid.values()))
+        warnings += _check_policy(task, find_policy, groups, {name}, in_use)
         results += _apply_change(task, valid, in_use, change, kem_recipients)
 
     result = _build_resharing_result(task, results, build_new_group(desired), members.names)
     return add_warnings(result, warnings)
+
+
+def _find_groups_with(agent_ids: Set[str], in_use: ValidRevisions) -> set[str]:
+    """Return the names of the groups in which a current revision lists one of these agents."""
+    names = set()
+    for _group_ref, group in handovers.list_groups(in_use):
+        if any(agent.agent_id in agent_ids for agent in group.agents):
+            names.add(group.name)
+    return names
+
+
+def _check_policy(
+    task: ControllerTask[protocol.Options],
+    find_policy: FindPolicy,
+    groups: Sequence[RecoveryGroup],
+    names: Set[str],
+    in_use: ValidRevisions,
+) -> list[str]:
+    """Raise PolicyRefused if a policy forbids the change of a named group for a batch of keys; else return warnings."""
+    named_groups = [group for group in groups if group.name in names]
+    named_options = [option for option in task.params["recovery_groups"] or [] if option["name"] in names]
+    verdict = group_policy.evaluate(find_policy, named_groups, named_options, in_use)
+    if verdict.refusals:
+        raise PolicyRefused(" ".join(verdict.explain_refusal(name) for name in verdict.refusals))
+    return verdict.warnings
 
 
 def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:

@@ -47,7 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import (
     destruction_certificate,
     old_shares,
@@ -71,7 +71,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError(
             f"decision_id: the purpose of this decision is {decision.purpose}, but the option purpose is {purpose}"
         )
-    # A vault that was rolled back may lack a later hold.
+    # A vault that was migrated or rolled back may lack a later hold.
+    event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, read_expected_heads(task.params))
     pages = _choose_targets(task.vault, decision_id, decision)
 

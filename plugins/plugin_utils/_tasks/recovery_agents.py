@@ -65,6 +65,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_policy import FindPolicy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
@@ -94,11 +95,14 @@ _NO_DESTROYER_PROBLEM = (
 )
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None = None) -> TaskResult:
     """Take the next steps to make the archived keys' recovery agents match those in the inventory.
 
     This takes several runs. Each one stores the agents' replies, carries out the steps that they have approved, and
     writes the files that ask them for the next steps.
+
+    Args:
+        find_policy: Returns the policy of a host's keys; by default, the task's.
     """
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
@@ -108,7 +112,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
 
-    work = _Round(task, groups)
+    work = _Round(task, groups, find_policy or (lambda _host: task.policy))
     outbox = Outbox(task.vault, directory, task.check_mode)
     if directory:
         work.store_replies(os.path.join(directory, "inbox"))
@@ -181,10 +185,12 @@ class _Round:
         has_objection: Whether an agent has declined a letter after agreeing to it. The run then carries out nothing.
     """
 
-    def __init__(self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup]) -> None:
+    def __init__(
+        self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup], find_policy: FindPolicy
+    ) -> None:
         """Read from the archive what must be done so that its recovery agents match ``groups``, from the inventory."""
         self._task = task
-        self._read_agenda = partial(read_agenda, task.vault, groups, _read_unfreeze_steps(task))
+        self._read_agenda = partial(read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy)
         self._agenda = self._read_agenda()
         self.has_objection = False
         self._has_new_letters = False
@@ -392,7 +398,8 @@ class _Round:
                 minimum_threshold=self._task.params["minimum_threshold"],
                 **options,
             )
-            result = handover_completion.run(self._build_task(params))
+            # The agenda has already applied the policies.
+            result = handover_completion.run(self._build_task(params), find_policy=lambda _host: None)
             if not result["changed"]:
                 self._problems.append(f"Cannot complete {subject}: {result.get('msg') or 'a share is missing'}")
                 return
@@ -521,7 +528,7 @@ class _Round:
             "problems": problems,
             "codes": codes or None,
             "lines": [escape_controls(line) for line in lines],
-            "warnings": self._warnings,
+            "warnings": self._warnings + agenda.warnings,
         }
 
 

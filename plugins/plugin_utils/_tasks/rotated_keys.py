@@ -272,7 +272,8 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         return
     for item in required_archives.list_required(task.params["keys"], task.policy, task.params["recovery_groups"]):
         if item["key"] in keys:
-            progress.fail(item["key"], _explain_required_archive(item["key"]))
+            usage = state.planned[item["key"]].row["usage"]
+            progress.fail(item["key"], _explain_required_archive(item["key"], usage))
 
 
 def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:
@@ -297,10 +298,10 @@ def _warn_of_new_keys(state: RotationState) -> None:
             state.warnings.append(f"{state.host}: {key} does not exist yet. Generate it with the playbook provision")
 
 
-def _explain_required_archive(key: str) -> KeyopsError:
+def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:
     return PolicyRefused(
-        f"The policy requires archiving {key}, but it would not be archived. Set keyops_recovery_groups and remove "
-        "archive: false from this key in keyops_keys, or change the policy"
+        f"The policy requires archiving {key} (rule usages.{usage}.archive), but it would not be archived. Set "
+        "keyops_recovery_groups and remove archive: false from this key in keyops_keys, or change the policy"
     )
 
 

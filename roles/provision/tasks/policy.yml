@@ -7,7 +7,8 @@
   ansible.builtin.assert:
     that: __keyops_unarchived | length == 0
     fail_msg: >-
-      The policy requires archiving these keys, but they would not be archived: {{ __keyops_unarchived | map(attribute='key') | join(', ') }}.
+      The policy requires archiving these keys (rule archive: required of their usage), but they would not be archived:
+      {{ __keyops_unarchived | map(attribute='key') | join(', ') }}.
       Set keyops_recovery_groups and remove archive: false from these keys in keyops_keys, or change the policy.
     quiet: true
   when: keyops_policy is defined

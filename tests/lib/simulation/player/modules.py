@@ -63,6 +63,11 @@ def run(call: Call) -> dict:
         return {"unreachable": True, "msg": str(error)}
 
 
+def load_action(name: str) -> type:
+    """Return the class of one of the collection's action plugins."""
+    return importlib.import_module(f"{PLUGINS}.action.{name}").ActionModule
+
+
 def _run_action(call: Call) -> dict:
     """Run an action plugin of the collection, with the few members of Ansible's objects that it uses."""
     play = SimpleNamespace(vars=call.play_variables, strategy="linear", _included_path=None)
@@ -77,8 +82,7 @@ def _run_action(call: Call) -> dict:
         ignore_unreachable=False,
         _parent=play,
     )
-    plugin = importlib.import_module(f"{PLUGINS}.action.{call.action.rpartition('.')[2]}")
-    action = plugin.ActionModule(task, _CONNECTION, None, _LOADER, _Templar())
+    action = load_action(call.action.rpartition(".")[2])(task, _CONNECTION, None, _LOADER, _Templar())
     displayed: list[str] = []
     action._display = SimpleNamespace(warning=displayed.append, display=displayed.append)
     action.run_module = functools.partial(_run_on_host, call, task)

@@ -1,0 +1,232 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""For each policy check of each action, a function that prepares a task to which its rules apply."""
+
+from __future__ import annotations
+
+import grp
+import os
+from dataclasses import replace
+from pathlib import Path
+
+from faults import outside
+from guarded.bench import Attempt, Bench
+from plays import story
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+
+#: For each rule, a value that the bench's key, certificate or recovery group violates.
+VIOLATED = {
+    "algorithms": ["ec-p384"],
+    "protection": ["token"],
+    "maximum_mode": "0400",
+    "owners": ["another-user"],
+    "groups": ["another-group"],
+    "encrypted_file": "required",
+    "archive": "required",
+    "export": "never",
+    "required_recovery_groups": ["notary"],
+    "allowed_recovery_groups": ["notary"],
+    "minimum_threshold": 3,
+    "minimum_agents": 5,
+    "post_quantum_layer": "required",
+    "minimum_layer_algorithm": "ml-kem-1024",
+    "certificate_max_validity": "1d",
+    "certificate_required_key_usage": ["keyEncipherment"],
+    "certificate_forbidden_key_usage": ["keyAgreement"],
+    "certificate_required_extended_key_usage": ["serverAuth"],
+    "certificate_forbidden_extended_key_usage": ["emailProtection"],
+}
+_PASSWORD = "a long password for a test"
+
+
+def _only(rule: str, attempt: Attempt, value: object = None) -> Attempt:
+    """Try one rule. For an action that runs another one's entry file, that shows that it passes the policy on."""
+    return replace(attempt, rules={rule: value or VIOLATED[rule]}, is_partial=True)
+
+
+def _generate(bench: Bench) -> Attempt:
+    item = bench.declare(mode="0640", group=grp.getgrgid(os.getgid()).gr_name)
+    return Attempt({"keys": [item]}, bench.key.exists)
+
+
+def _waive_archive(bench: Bench) -> Attempt:
+    bench.succeed("private_key", keys=[bench.declare()])
+    return Attempt({"keys": [bench.declare(state="absent", destroy_unarchived=True)]}, lambda: not bench.key.exists())
+
+
+def _waive_declared_archive(bench: Bench) -> Attempt:
+    attempt = _waive_archive(bench)
+    attempt.options.update(key_owner="owner")
+    return attempt
+
+
+def _archive(bench: Bench) -> Attempt:
+    bench.succeed("private_key", keys=[bench.declare()])
+    bench.firm.replace("office", "carl", "pia")
+    options = {"keys": [{"key": str(bench.key)}], **bench.archiving}
+    return Attempt(options, bench.watch_vault("records/"), {"archive": "never"})
+
+
+def _import(bench: Bench) -> Attempt:
+    source = bench.host.folder / "old-archive"
+    source.mkdir(mode=0o700)
+    story.create_key_and_certificate(bench.key, bench.certificate, "mail", "EC:P-256", "keyAgreement")
+    files = ("-inkey", bench.key, "-in", bench.certificate, "-out", source / "mail.p12")
+    story.openssl("pkcs12", "-export", *files, "-passout", "stdin", stdin=_PASSWORD.encode())
+    (source / "list.csv").write_text(f"file,password,owner\nmail.p12,{_PASSWORD},owner\n")
+    bench.create_vault()
+    options = {"path": str(source), "list": "list.csv", "recovery_groups": bench.firm.groups()}
+    return _only("minimum_threshold", Attempt(options, bench.watch_vault("records/")))
+
+
+def _protect_volume(bench: Bench) -> Attempt:
+    bench.create_vault()
+    return _only("minimum_threshold", Attempt(bench.declare_volume(), bench.watch_vault("records/")))
+
+
+def _build_csr_item(bench: Bench) -> dict:
+    return {"key": str(bench.key), **bench.declare_certified()["request"]}
+
+
+def _create_csr(bench: Bench) -> Attempt:
+    bench.firm.archive("mail1")
+    return Attempt({"keys": [{**_build_csr_item(bench), "require_receipt": False}]}, bench.csr.exists)
+
+
+def _sign(bench: Bench, csr: Path) -> str:
+    """Return the CA's answer to a CSR."""
+    authority = bench.issuer["authority"]
+    return bench.succeed("signed_certificates", requests=[csr.read_text()], **authority)["results"][0]["issued"]
+
+
+def _install_certificate(bench: Bench) -> Attempt:
+    bench.firm.archive("mail1")
+    bench.succeed("csr", keys=[_build_csr_item(bench)])
+    item = {"path": str(bench.csr), "certificate": str(bench.certificate), "issued": _sign(bench, bench.csr)}
+    return Attempt({"keys": [item]}, bench.certificate.exists)
+
+
+def _switch(bench: Bench) -> Attempt:
+    """Another program has put the successor's certificate in place."""
+    bench.succeed("provisioned_keys", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
+    successor = bench.declare_certified(key=f"{bench.key}.next")
+    successor["request"]["path"] = f"{bench.csr}.next"
+    successor["certificate"] = f"{bench.certificate}.next"
+    bench.succeed("provisioned_keys", keys=[successor], issuer=bench.issuer, **bench.archiving)
+    key_id = outside.key_id(bench.key)
+    item = {"key": str(bench.key), "certificate": str(bench.certificate), "request": str(bench.csr)}
+    return Attempt({"keys": [item]}, lambda: outside.key_id(bench.key) != key_id)
+
+
+def _export(bench: Bench) -> Attempt:
+    bench.succeed("provisioned_keys", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
+    dest = bench.directory / "owner.p12"
+    key = {"key": str(bench.key), "certificate": str(bench.certificate)}
+    exports = [{"dest": str(dest), "password": _PASSWORD, "keys": [key]}]
+    return Attempt({"exports": exports, "key_owner": "owner"}, dest.exists)
+
+
+def _weaken_group(bench: Bench) -> None:
+    """Replace 3 of 5 agents with 2 of 4. Of the new agents, one has no post-quantum key and one has ML-KEM-768."""
+    firm = bench.firm
+    firm.members["office"] = ["anna", "ben", "carl", "emil", "finn"]
+    firm.thresholds["office"] = 3
+    firm.archive("mail1")
+    firm.members["office"] = ["anna", "ben", "dora", "pia"]
+    firm.thresholds["office"] = 2
+
+
+def _start_resharing(bench: Bench) -> Attempt:
+    _weaken_group(bench)
+    outbox = bench.vault_path.parent / "letters/outbox"
+    return Attempt({"recovery_groups": bench.firm.groups()}, lambda: any(outbox.glob("*")))
+
+
+def _complete_resharing(bench: Bench) -> Attempt:
+    _weaken_group(bench)
+    firm = bench.firm
+    people = firm.people
+    for name in ("ben", "carl", "anna"):
+        people[name].reshare(firm.path, firm.group("office"), people["anna"], people["ben"])
+    for name in ("anna", "dora", "pia", "ben"):
+        own = {"post_quantum_key": str(people[name].folder / "post-quantum.key")} if name == "pia" else {}
+        people[name].take_new_share(firm.path, **own)
+    return Attempt({"group": "office", "recovery_groups": firm.groups()}, bench.watch_vault("records/"))
+
+
+def _provision(rule: str, is_done: str):
+    """Return a row that provisions a certified key. ``is_done`` names the file or the vault's prefix that appears."""
+
+    def prepare(bench: Bench) -> Attempt:
+        bench.create_vault()
+        options = {"keys": [bench.declare_certified()], "issuer": bench.issuer, **bench.archiving}
+        return _only(rule, Attempt(options, _watch(bench, is_done)))
+
+    return prepare
+
+
+def _rotate(rule: str, is_done: str):
+    """Return a row that rotates a certified key."""
+
+    def prepare(bench: Bench) -> Attempt:
+        options = {"keys": [bench.declare_certified()], "issuer": bench.issuer, **bench.archiving}
+        bench.succeed("provisioned_keys", **options)
+        options["key_ids"] = [outside.key_id(bench.key)]
+        return _only(rule, Attempt(options, _watch(bench, is_done)))
+
+    return prepare
+
+
+def _watch(bench: Bench, name: str):
+    """Return a function that tells whether a prefix of the vault, or the host's files of a name, have new content."""
+    if name.endswith("/"):
+        return bench.watch_vault(name)
+
+    def read() -> set[bytes]:
+        return {path.read_bytes() for path in bench.host.folder.glob(f"{name}*")}
+
+    before = read()
+    return lambda: not read() <= before
+
+
+def _rotate_without_archive(bench: Bench) -> Attempt:
+    key_id = bench.firm.archive("mail1")
+    options = {"keys": [bench.declare(archive=False)], "key_ids": [key_id], **bench.archiving}
+    return Attempt(options, _watch(bench, "mail.key"))
+
+
+def _expend_old_key(bench: Bench) -> Attempt:
+    key_id = bench.succeed("private_key", keys=[bench.declare()])["results"][0]["key_id"]
+    bench.succeed("rotated_keys", keys=[bench.declare(archive=False)], key_ids=[key_id])
+    (old,) = bench.host.folder.glob("mail.key.*")
+    options = {"keys": [bench.declare(old_keys="expendable")], "keep": "0d", **bench.archiving}
+    return Attempt(options, lambda: not old.exists())
+
+
+ROWS = {
+    ("private_key", guards.KEY): _generate,
+    ("private_key", guards.WAIVER): _waive_archive,
+    ("key_archive", guards.ARCHIVING): _archive,
+    ("key_import", guards.ARCHIVING): _import,
+    ("disk_keys", guards.ARCHIVING): _protect_volume,
+    ("csr", guards.CSR): _create_csr,
+    ("key_certificate", guards.CERTIFICATE): _install_certificate,
+    ("key_rotation", guards.CERTIFICATE): _switch,
+    ("key_export", guards.EXPORT): _export,
+    ("recovery_agents", guards.GROUP_CHANGE): _start_resharing,
+    ("handover_completion", guards.GROUP_CHANGE): _complete_resharing,
+    ("provisioned_keys", guards.KEY): _provision("protection", "mail.key"),
+    ("provisioned_keys", guards.WAIVER): _waive_declared_archive,
+    ("provisioned_keys", guards.ARCHIVING): _provision("minimum_threshold", "records/"),
+    ("provisioned_keys", guards.CSR): _provision("certificate_forbidden_extended_key_usage", "mail.csr"),
+    ("provisioned_keys", guards.CERTIFICATE): _provision("certificate_max_validity", "mail.pem"),
+    ("rotated_keys", guards.KEY): _rotate("protection", "mail.key"),
+    ("rotated_keys", guards.WAIVER): _expend_old_key,
+    ("rotated_keys", guards.NO_ARCHIVE): _rotate_without_archive,
+    ("rotated_keys", guards.ARCHIVING): _rotate("minimum_threshold", "records/"),
+    ("rotated_keys", guards.CSR): _rotate("certificate_forbidden_extended_key_usage", "mail.csr"),
+    ("rotated_keys", guards.CERTIFICATE): _rotate("certificate_max_validity", "mail.pem"),
+}

@@ -1,0 +1,127 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Every action declares its guards (guards.py), and every declared guard stops its action.
+
+Each row of tests/lib/guarded/ prepares a task. That task must do nothing while the guard applies, and must then
+succeed without the obstacle, which shows that the row reaches the guard.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+from guarded import losses, rules
+from guarded.bench import Attempt, Bench, read_messages
+from simulation.player.modules import load_action
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+
+ROOT = Path(__file__).resolve().parents[2]
+ACTIONS = sorted(path.stem for path in ROOT.glob("plugins/action/*.py"))
+#: By file, why its tasks do not pass keyops_policy to actions that check a policy.
+WITHOUT_POLICY = {
+    "playbooks/complete_handover.yml": "the action reads each host's variable",
+    "playbooks/agents.yml": "the action reads each host's variable",
+    "playbooks/drill.yml": "a drill is exempt: its key encrypts nothing",
+    "roles/agent/tasks/keys.yml": "an agent's machine has no inventory",
+    "roles/recovery/tasks/requester.yml": "a policy never stands between a quorum and its data",
+    "roles/testing/tasks/make.yml": "throwaway agents",
+    "roles/testing/tasks/ca.yml": "a throwaway CA",
+}
+
+
+def _list_declared(kind: type) -> set[tuple[str, object]]:
+    declared = set()
+    for action in ACTIONS:
+        own = load_action(action).declared_guards
+        declared.update((action, guard) for guard in (*own.destroys, *own.policy) if isinstance(guard, kind))
+    return declared
+
+
+def _parametrize(rows: dict):
+    names = {guard: name for name, guard in vars(guards).items() if name.isupper()}
+    ids = [f"{action}-{names[guard]}" for action, guard in rows]
+    return pytest.mark.parametrize(("action", "guard"), rows, ids=ids)
+
+
+@pytest.fixture(name="bench")
+def _bench(tmp_path):
+    return Bench(tmp_path)
+
+
+@pytest.mark.parametrize("action", ACTIONS)
+def test_the_action_itself_declares_its_guards(action):
+    assert isinstance(vars(load_action(action)).get("declared_guards"), guards.Guards)
+
+
+def test_the_rows_are_the_declared_guards():
+    assert _list_declared(guards.GuardedLoss) == losses.ROWS.keys()
+    assert _list_declared(guards.PolicyCheck) == rules.ROWS.keys()
+
+
+def test_only_an_action_that_changes_no_key_takes_a_policy_without_a_check():
+    with_option = {action for action in ACTIONS if "policy" in load_action(action).argument_spec}
+    with_check = {action for action, _guard in _list_declared(guards.PolicyCheck)}
+    assert with_option - with_check == {"fleet_audit", "key_rotation_info"}
+
+
+def _assert_stopped(bench: Bench, action: str, attempt: Attempt, cause: str, **options: object) -> None:
+    result = bench.run(action, {**attempt.options, **options})
+    assert not attempt.is_done()
+    assert cause in read_messages(result)
+
+
+@_parametrize(losses.ROWS)
+def test_a_stale_vault_destroys_nothing(bench, action, guard):
+    attempt = losses.ROWS[action, guard](bench)
+
+    bench.roll_back()
+    _assert_stopped(bench, action, attempt, "keyops_accept_rollback")
+
+    bench.succeed("vault_merge", accept_rollback="a test")
+    new_path = bench.migrate()
+    _assert_stopped(bench, action, attempt, "migrated")
+
+    bench.vault_path = new_path
+    result = bench.succeed(action, **attempt.options)
+    assert attempt.is_done(), read_messages(result)
+
+
+@_parametrize(rules.ROWS)
+def test_a_violated_rule_stops_the_action(bench, action, guard):
+    attempt = rules.ROWS[action, guard](bench)
+    violated = attempt.rules
+    if not attempt.is_partial:
+        violated = {rule: rules.VIOLATED[rule] for rule in guard.rules if rule in rules.VIOLATED} | attempt.rules
+    assert violated.keys() <= set(guard.rules)
+
+    for rule, value in violated.items():
+        policy = {"usages": {attempt.usage: {rule: value}}} if attempt.usage else {"all_usages": {rule: value}}
+        _assert_stopped(bench, action, attempt, f".{rule}", policy=policy)
+
+    bench.succeed(action, **attempt.options)
+    assert attempt.is_done()
+
+
+def _walk_tasks(value: object) -> Iterator[dict]:
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    if isinstance(value, list):
+        for item in value:
+            yield from _walk_tasks(item)
+
+
+def test_roles_and_playbooks_pass_the_policy_to_every_check():
+    checking = {f"keyops.lifecycle.{action}" for action, _guard in _list_declared(guards.PolicyCheck)}
+    omitting = set()
+    for path in (*ROOT.glob("roles/*/*/*.yml"), *ROOT.glob("playbooks/**/*.yml")):
+        for task in _walk_tasks(yaml.load(path.read_text(), yaml.CSafeLoader)):
+            if any("policy" not in task[action] for action in checking.intersection(task)):
+                omitting.add(str(path.relative_to(ROOT)))
+    assert omitting == WITHOUT_POLICY.keys()
