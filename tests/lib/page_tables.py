@@ -28,6 +28,7 @@ import yaml
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 
+from manual import policy_tables
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
@@ -57,6 +58,16 @@ def render_refusals() -> str:
     steps = _STEP.findall(eligibility.__doc__ or "")
     rows = [[number, f"`{name}`", _render_cell(text)] for number, name, text in steps]
     return _render_table(["step", "class", "when"], rows)
+
+
+def render_policy_checks() -> str:
+    """Return the table of the changes that a policy restricts."""
+    return _render_table(["when", "modules", "rules", "a violation is", "exceptions"], policy_tables.list_checks())
+
+
+def render_policy_exemptions() -> str:
+    """Return the table of the changes that a policy does not restrict."""
+    return _render_table(["when", "modules", "why no rule applies"], policy_tables.list_exemptions())
 
 
 def render_findings() -> str:
@@ -215,6 +226,8 @@ TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/usage.md", "refusals"): render_refusals,
     ("docs/reference/audit.md", "findings"): render_findings,
     ("docs/reference/errors.md", "errors"): render_errors,
+    ("docs/reference/policy.md", "checks"): render_policy_checks,
+    ("docs/reference/policy.md", "exemptions"): render_policy_exemptions,
     **{("docs/reference/keys.md", topic): partial(render_key_options, topic) for topic in _KEY_TOPICS},
     **_list_role_tables(ROLES),
 }

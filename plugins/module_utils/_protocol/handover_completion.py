@@ -7,7 +7,10 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    PolicyOptions,
+    RecoveryGroupOptions,
+)
 
 
 class CompletionOptions(TypedDict):
@@ -17,7 +20,7 @@ class CompletionOptions(TypedDict):
     group: str | None
 
 
-class Options(RecoveryGroupOptions, CompletionOptions):
+class Options(RecoveryGroupOptions, PolicyOptions, CompletionOptions):
     """The module's options."""
 
 

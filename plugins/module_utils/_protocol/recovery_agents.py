@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    PolicyOptions,
+    RecoveryGroupOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import ExpectedHeadOptions
 
 
-class Options(RecoveryGroupOptions, ExpectedHeadOptions):
+class Options(RecoveryGroupOptions, PolicyOptions, ExpectedHeadOptions):
     """The module's options."""
 
     letters_dir: str | None

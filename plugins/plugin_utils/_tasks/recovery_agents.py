@@ -396,6 +396,7 @@ class _Round:
             params = completion_protocol.Options(
                 recovery_groups=self._task.params["recovery_groups"],
                 minimum_threshold=self._task.params["minimum_threshold"],
+                policy=None,
                 **options,
             )
             # The agenda has already applied the policies.

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from agents import lost_quorum
 from faults import outside
-from guarded.bench import Attempt, Bench
 from luks import luks_images
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from guarded.bench import Attempt, Bench
 
 
 def _remove_key(bench: Bench) -> Attempt:

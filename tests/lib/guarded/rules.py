@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from faults import outside
-from guarded.bench import Attempt, Bench
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from guarded.bench import Attempt, Bench
 
 #: For each rule, a value that the bench's key, certificate or recovery group violates.
 VIOLATED = {
