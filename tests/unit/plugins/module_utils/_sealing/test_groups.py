@@ -122,6 +122,11 @@ def test_names_that_cannot_stand_in_a_share(name: str, options: Options) -> None
     _refused([options.with_agent(name=name)], "'admins'", "agent", "name")
 
 
+@pytest.mark.parametrize(("name", "hint"), [("Agent 2", " (did you mean agent 2?)"), ("bob", "")])
+def test_an_unknown_lost_agent_is_refused(name: str, hint: str, options: Options) -> None:
+    _refused([options.group(lost=[name])], f"lost: {name!r} is not an agent of the group{hint}; correct the name")
+
+
 def test_nobody_counts_twice(options: Options, workshop: Any) -> None:
     first, second, _third = options.pairs
     _refused([options.group(), options.group()], "'admins'", "twice")

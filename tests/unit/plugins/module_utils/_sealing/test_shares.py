@@ -84,13 +84,25 @@ def _ssss_combine(threshold: int, lines: list[str]) -> str:
     return result.stderr.splitlines()[-1]  # before it may stand a warning that memory cannot be locked
 
 
-def test_the_documented_example() -> None:
+def _read_documented_example() -> tuple[str, list[str]]:
+    """Return the secret and its three shares, for m = 2."""
     page = (Path(__file__).parents[5] / "docs" / "formats.md").read_text()
     (secret,) = re.findall(r"For example, m = 2, s = `([0-9a-f]{32})`", page)
     lines = re.findall(r"^[123]-[0-9a-f]{32}$", page, re.MULTILINE)
     assert len(lines) == 3
+    return secret, lines
+
+
+def test_ssss_combines_the_documented_example() -> None:
+    secret, lines = _read_documented_example()
     for pair in itertools.combinations(lines, 2):
         assert _ssss_combine(2, list(pair)) == secret
+
+
+def test_the_documented_example_is_combined() -> None:
+    """Shows that the shares are those of ssss, even where that program is not installed."""
+    secret, lines = _read_documented_example()
+    for pair in itertools.combinations(lines, 2):
         assert shares_combine.combine(2, [(line, line) for line in pair]).hex() == secret * 2
 
 

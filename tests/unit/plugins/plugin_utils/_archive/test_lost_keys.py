@@ -70,6 +70,14 @@ def test_no_key_is_made_in_place_of_a_lost_one(
     assert shlex.split(command) == ["ansible-playbook", *inventory, "keyops.lifecycle.request", *wanted]
 
 
+def test_a_rebuilt_host_misses_its_key_under_another_spelling_of_the_path(host: story.Machine) -> None:
+    lose(host, "mail.key")
+    (host.folder / "state").rename(host.folder / "gone")
+    with pytest.raises(KeyLost):
+        host.run("private_key", keys=[item(host, key=f"{host.folder}//mail.key")])
+    assert not (host.folder / "mail.key").exists()
+
+
 @pytest.mark.parametrize("choice", [{"lost": "replace"}, {"regenerate": "always"}])
 def test_a_new_key_takes_the_place_only_when_somebody_says_so(
     scene: story.Scene, host: story.Machine, choice: dict

@@ -58,6 +58,16 @@ def test_a_success_or_a_failure_of_the_vault_takes_one_call(errors, is_fatal):
     assert module.calls == 1
 
 
+def test_the_warnings_of_all_attempts_are_kept():
+    module = Module({"/c": FileError("it is a directory")})
+
+    def run(items):
+        return {**module.run(items), "warnings": [f"{item['key']} was skipped" for item in items]}
+
+    outcome = isolation.run_isolated(build_items(["/a", "/b", "/c", "/d"]), run)
+    assert outcome.result["warnings"] == ["/a was skipped", "/b was skipped", "/d was skipped"]
+
+
 def test_a_wrong_pin_is_not_tried_again():
     on_token = ["pkcs11:token=t;object=a", "pkcs11:token=t;object=b"]
     module = Module(dict.fromkeys(on_token, WrongPin("the PIN is wrong")))
