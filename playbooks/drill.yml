@@ -18,6 +18,7 @@
     __keyops_drill_key: "{{ keyops_drill_folder | default('/var/lib/keyops-drill') }}/drill.key"
     keyops_key_owner: "drill-{{ inventory_hostname }}"
     keyops_reason: a drill with a test key
+    __keyops_is_drill: true  # the policy does not apply to the test key
     keyops_request_places: ["{{ __keyops_drill_key }}"]
     __keyops_drill: "{{ __keyops_before.results[0] }}"
     __keyops_drill_requests: >-

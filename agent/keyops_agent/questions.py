@@ -19,6 +19,7 @@ from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options
@@ -149,6 +150,8 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
     ]
     if any(revision.wrapping and not request.is_for_token(revision.key_id) for revision in revisions):
         lines.append("WARNING: a key from a hardware token would go into a file. That needs --allow-file.")
+    if step.reason:
+        lines.append(f"WARNING: this request is reported to be against the policy: {escape_controls(step.reason)}.")
 
     options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
     return Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit import run
 
 #: Options that are left out of the result: they are large, and may contain passphrases from ``keyops_keys``.
-_NOT_SHOWN = ("gathered", "declared", "tokens")
+_NOT_SHOWN = ("gathered", "declared", "tokens", "renewal")
 
 
 class ActionModule(LifecycleAction):

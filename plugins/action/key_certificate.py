@@ -17,7 +17,7 @@ class ActionModule(LifecycleAction):
     """Validate and install certificates for private keys."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(), policy=(guards.CERTIFICATE,))
+    declared_guards = guards.Guards(destroys=(), policy=(guards.CA_KEY, guards.CERTIFICATE))
     process = staticmethod(run)
     vault_guard = VaultGuard
     presumes_vault = True

@@ -16,7 +16,8 @@ class ActionModule(LifecycleAction):
     """Recover archived keys on their owner's host."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(), policy=())
+    declared_guards = guards.Guards(destroys=(), policy=(guards.RECOVERY,))
+    policy_only_warns = True
     path_options = ("agent_files",)
     process = staticmethod(run)
     vault_required = True

@@ -16,7 +16,8 @@ class ActionModule(LifecycleAction):
     """Request the recovery of archived keys."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(), policy=())
+    declared_guards = guards.Guards(destroys=(), policy=(guards.REQUEST,))
+    policy_only_warns = True
     path_options = ("agent_files",)
     recorded = ("request_id",)
     process = staticmethod(run)

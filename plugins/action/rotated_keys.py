@@ -35,7 +35,15 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(
         destroys=(guards.DECRYPTION_KEY, guards.KEYSLOT, guards.SIGNING_KEY, guards.WAIVED_KEY),
-        policy=(guards.KEY, guards.WAIVER, guards.NO_ARCHIVE, guards.ARCHIVING, guards.CSR, guards.CERTIFICATE),
+        policy=(
+            guards.KEY,
+            guards.WAIVER,
+            guards.NO_ARCHIVE,
+            guards.ARCHIVING,
+            guards.CSR,
+            guards.CA_KEY,
+            guards.CERTIFICATE,
+        ),
     )
     vault_guard = DiskVaultGuard
     accepts_missing_vault = True

@@ -16,7 +16,7 @@ class ActionModule(LifecycleAction):
     """Sign CSRs with a CA's key."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(), policy=(guards.ISSUED_CERTIFICATE,))
+    declared_guards = guards.Guards(destroys=(), policy=(guards.CA_KEY, guards.ISSUED_CERTIFICATE))
     process = staticmethod(run)
     only_reads_vault = True
     accepts_missing_vault = True

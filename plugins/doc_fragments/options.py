@@ -59,6 +59,17 @@ options:
     version_added: 1.2.0
 """
 
+    RECOVERY_POLICY = r"""
+options:
+  policy:
+    description:
+      - The key policy, a dictionary or the name of a built-in profile. It never stops a recovery.
+      - A destination that violates a rule on how keys are stored causes a warning, and the event records the rule.
+        Disk keys are exempt. Omit this option for a drill or a data recovery. See C(docs/reference/policy.md).
+    type: raw
+    version_added: 1.2.0
+"""
+
     AGENT_FILES = r"""
 options:
   agent_files:

@@ -41,7 +41,7 @@ RETURN = r"""
 _value:
   description: >-
     For each CA that the current host waits for, the C(leader) who submits, the path of one C(certificate) of the
-    current host, and the C(requests) that the current host submits.
+    current host, the C(requests) that the current host submits, and the C(renewals) among them.
   type: list
   elements: dict
 """
@@ -61,18 +61,20 @@ def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> 
     rows_by_batch = {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}
     batches = []
     for batch, row in rows_by_batch.items():
-        leader = next(name for name in peers if _list_csrs(hostvars[name], batch))
-        csrs = []
+        leader = next(name for name in peers if _list_rows(hostvars[name], batch))
+        submitted = []
         if leader == host:
             for name in peers:
-                csrs += _list_csrs(hostvars[name], batch)
-        batches.append({"leader": leader, "certificate": row["certificate"], "requests": list(dict.fromkeys(csrs))})
+                submitted += _list_rows(hostvars[name], batch)
+        csrs = list(dict.fromkeys(pending["request"] for pending in submitted))
+        renewals = [pending["request"] for pending in submitted if pending.get("is_renewal")]
+        batches.append({"leader": leader, "certificate": row["certificate"], "requests": csrs, "renewals": renewals})
     return batches
 
 
-def _list_csrs(variables: Mapping[str, Any], batch: str) -> list[str]:
-    """Return the pending CSRs in a host's variables that are for one CA, which ``batch`` identifies."""
-    return [row["request"] for row in variables.get("__keyops_at_cas", ()) if row["batch"] == batch]
+def _list_rows(variables: Mapping[str, Any], batch: str) -> list[Mapping[str, Any]]:
+    """Return the rows of the pending CSRs in a host's variables that are for one CA, which ``batch`` identifies."""
+    return [row for row in variables.get("__keyops_at_cas", ()) if row["batch"] == batch]
 
 
 class FilterModule:

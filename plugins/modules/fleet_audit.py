@@ -51,6 +51,8 @@ options:
         of a key in O(declared) is overdue, and the remedy. Each member is optional.
       - C(ahead) is the host's C(keyops_rotate_ahead), by default V(30d). C(has_issuer) is whether it has a
         C(keyops_issuer). C(ca_certificate) is the path of that issuer's certificate, if it is a CA on the controller.
+      - C(ca_key) is the path or URI of that issuer's key, and C(ca_host) its host unless that is the controller. This
+        key is audited too, as are the keys of the issuers in O(declared).
     type: dict
     default: {}
     version_added: 1.1.0

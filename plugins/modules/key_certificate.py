@@ -166,6 +166,7 @@ waiting:
     - Each item also has C(batch). It has the same value on all hosts whose CSRs can be signed in one call to the CA,
       and is otherwise empty.
     - Each item also has C(issued_path), the path on the host to which your own tasks write the CA's response.
+    - Each item also has C(is_renewal), which is V(false) for an item's first certificate.
   returned: when there are any
   type: list
   elements: dict

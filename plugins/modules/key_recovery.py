@@ -112,6 +112,7 @@ options:
         type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
@@ -218,6 +219,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.POLICY,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
     "request_id": {"type": "str", "required": True},

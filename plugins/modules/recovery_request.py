@@ -84,6 +84,7 @@ options:
     required: true
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.signing_key
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -183,6 +184,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
+    **_options.POLICY,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
     **_options.RECOVERY_REQUEST_KEYS,

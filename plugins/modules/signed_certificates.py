@@ -64,6 +64,20 @@ options:
     type: bool
     default: false
     version_added: 1.1.0
+  policy:
+    description:
+      - The key policy, a dictionary or the name of a built-in profile. The CA's key is compared with its rules for
+        C(certificate_signing), which takes one more call to the host.
+      - If the key violates an enforced rule that you wrote in C(usages.certificate_signing), every CSR that is not in
+        O(renewals) is refused. Other violations cause warnings. See C(docs/reference/policy.md).
+    type: raw
+    version_added: 1.2.0
+  renewals:
+    description: Those of O(requests) whose certificates replace earlier ones. O(policy) never refuses them.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.2.0
   vault:
     version_added: 1.1.0
 extends_documentation_fragment:
@@ -136,7 +150,13 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
-ARGUMENT_SPEC = {**_options.SIGNING_CA, **_options.VAULT, "possession_verified": {"type": "bool", "default": False}}
+ARGUMENT_SPEC = {
+    **_options.SIGNING_CA,
+    **_options.VAULT,
+    **_options.POLICY,
+    "possession_verified": {"type": "bool", "default": False},
+    "renewals": {"type": "list", "elements": "str", "default": []},
+}
 
 
 def main() -> None:

@@ -29,6 +29,9 @@ WITHOUT_POLICY = {
     "playbooks/agents.yml": "the action reads each host's variable",
     "playbooks/drill.yml": "a drill is exempt: its key encrypts nothing",
     "roles/agent/tasks/keys.yml": "an agent's machine has no inventory",
+    "roles/data_recovery/tasks/ask.yml": "a data recovery is exempt: its keys are only in memory",
+    "roles/recovery/tasks/create_request.yml": "the action reads the variable, so that a missing file only warns",
+    "roles/recovery/tasks/recover.yml": "the action reads the variable, so that a missing file only warns",
     "roles/recovery/tasks/requester.yml": "a policy never stands between a quorum and its data",
     "roles/testing/tasks/make.yml": "throwaway agents",
     "roles/testing/tasks/ca.yml": "a throwaway CA",
@@ -102,7 +105,10 @@ def test_a_violated_rule_stops_the_action(bench, action, guard):
 
     for rule, value in violated.items():
         policy = {"usages": {attempt.usage: {rule: value}}} if attempt.usage else {"all_usages": {rule: value}}
-        _assert_stopped(bench, action, attempt, f".{rule}", policy=policy)
+        if guard.refuses:
+            _assert_stopped(bench, action, attempt, f".{rule}", policy=policy)
+        else:
+            assert f".{rule}" in read_messages(bench.succeed(action, **attempt.options, policy=policy))
 
     bench.succeed(action, **attempt.options)
     assert attempt.is_done()

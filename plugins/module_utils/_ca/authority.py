@@ -87,7 +87,8 @@ class CertificateAuthority:
         self.chain = tuple(dict.fromkeys(itertools.chain.from_iterable(self._paths)))
         try:
             public_key = identity.public_key_of_certificate(self.chain[0].public_bytes(Encoding.DER))
-            post_quantum.require_library(identity.read_algorithm_name(public_key))
+            self.algorithm = identity.read_algorithm_name(public_key)
+            post_quantum.require_library(self.algorithm)
             self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
         except (FormatError, ValueError, UnsupportedAlgorithm) as error:
             raise OptionError("certificate: its public key is damaged or unsupported; use another CA") from error

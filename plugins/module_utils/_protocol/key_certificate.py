@@ -206,6 +206,7 @@ class WaitingRow(Row):
 
     batch: str
     issued_path: str
+    is_renewal: bool
 
 
 INSPECT: Step[None, None, InspectionRow] = Step("look")

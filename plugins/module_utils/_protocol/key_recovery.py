@@ -12,8 +12,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     ErrorRow,
     ExistingKeyItem,
     LogHead,
+    PolicyOptions,
     StateDirOptions,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -41,7 +43,7 @@ class IntoOption(TypedDict):
     group: str | None
 
 
-class Options(StateDirOptions):
+class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     agent_files: str | None
@@ -56,7 +58,12 @@ class DiskKeys(TypedDict):
     disk_key_ids: list[str]
 
 
-class RecoverRequest(KeysRequest, DiskKeys):
+class _OptionalRequest(TypedDict, total=False):
+    #: Report the attributes of the key files, so that the controller can compare them with a policy.
+    describe_files: bool
+
+
+class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):
     """The requested keys, and the log head for their receipts."""
 
     head: LogHead
@@ -64,7 +71,12 @@ class RecoverRequest(KeysRequest, DiskKeys):
     in_use: list[str]
 
 
-class RecoverReply(TypedDict):
+class _OptionalReply(TypedDict, total=False):
+    #: By key ID, the attributes of its file after this step.
+    files: dict[str, KeyFileFacts]
+
+
+class RecoverReply(_OptionalReply):
     """What remains for the step ``close``."""
 
     #: The IDs of recovered keys that the pending request does not record as recovered yet.

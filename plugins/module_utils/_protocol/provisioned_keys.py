@@ -84,6 +84,8 @@ class HeldKey(TypedDict):
     key: str
     #: Why its CSR or certificate could not be written; None if the controller asked to hold it.
     error: ErrorRow | None
+    #: Whether an earlier key has left its certificate, so that the new one is not the item's first.
+    has_certificate: bool
 
 
 class _OptionalRequest(TypedDict, total=False):

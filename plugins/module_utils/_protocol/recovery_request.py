@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -19,7 +19,7 @@ class KeyItem(TypedDict):
     pin: str | None
 
 
-class Options(StateDirOptions):
+class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     agent_files: str | None

@@ -1,13 +1,15 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options and step of the module signed_certificates."""
+"""Declare the options and steps of the module signed_certificates."""
 
 from __future__ import annotations
 
 from typing import TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
@@ -20,7 +22,7 @@ class UrlOptions(TypedDict):
     ocsp_url: str | None
 
 
-class Options(CaOptions, UrlOptions):
+class Options(CaOptions, UrlOptions, PolicyOptions):
     """The module's options."""
 
     requests: list[str]
@@ -28,7 +30,24 @@ class Options(CaOptions, UrlOptions):
     extensions: list[str]
     on_refusal: str
     possession_verified: bool
+    renewals: list[str]
 
 
+class CaKeyFacts(TypedDict):
+    """What a policy has rules for about a CA's key."""
+
+    #: None if it is unknown.
+    algorithm: str | None
+    file: KeyFileFacts
+
+
+class CaRow(CaKeyFacts):
+    """A CA, as its host describes it."""
+
+    #: Its certificate in PEM.
+    certificate: str
+
+
+DESCRIBE: Step[None, None, CaRow] = Step("describe")
 #: The relay from the host is ``NOTES_NEEDED`` or None.
 SIGN: Step[Notes | None, str, IssuedRow] = Step(None)

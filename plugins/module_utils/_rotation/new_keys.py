@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
@@ -30,13 +31,13 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
     for check in missing:
         if check["key"] in lost:
             continue
+        problem: ErrorRow | None = None
         try:
             _check_targets(check, key_directories)
         except FileError as error:
-            held.append(HeldKey(key=check["key"], error={"class": type(error).__name__, "message": str(error)}))
-            continue
-        if check["hold"]:
-            held.append(HeldKey(key=check["key"], error=None))
+            problem = {"class": type(error).__name__, "message": str(error)}
+        if problem or check["hold"]:
+            held.append(HeldKey(key=check["key"], error=problem, has_certificate=os.path.exists(check["certificate"])))
     return held
 
 

@@ -73,6 +73,11 @@ def build_successor_name(path: str) -> str:
     return f"{path}.next"
 
 
+def is_successor_name(path: str) -> bool:
+    """Return whether a path is that of a rotation's new key, certificate or CSR."""
+    return path.endswith(build_successor_name(""))
+
+
 def build_predecessor_name(path: str, key_id: str) -> str:
     """Return the path or token label under which a replaced key, or its certificate or CSR, is kept."""
     return f"{path}.{key_id[:16]}"

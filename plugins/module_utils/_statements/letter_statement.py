@@ -81,6 +81,7 @@ class Step:
         recipient_id: The ID of the agent who collects the released shares in order to compute new ones.
         prover: The name of the new group's agent who verifies the new shares.
         old_group_id: The ID of the group whose shares the recipient gets. Records may have several groups of one name.
+        reason: Why a key is to be unfrozen, or how a recovery request violates the policy.
         recipient_layer: The recipient's ML-KEM certificate in PEM, if the shares of an ML-KEM key need it.
     """
 

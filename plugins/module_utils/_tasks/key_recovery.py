@@ -43,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_file_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     check_new_passphrase,
     choose_lock_directory,
@@ -224,7 +224,10 @@ def _recover(
     warnings = tokens.warnings if tokens else []
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
-    return FlowResult(changed, rows, diff=diff, relay=protocol.RecoverReply(unclosed=unclosed), warnings=warnings)
+    reply = protocol.RecoverReply(unclosed=unclosed)
+    if relay.get("describe_files"):
+        reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
+    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings)
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:

@@ -10,6 +10,8 @@
 
 If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
 if the CRL is due, or their index (_ca/revocation_index.py) is not current.
+
+Step ``describe`` only reports the CA's key, which the controller compares with a policy.
 """
 
 from __future__ import annotations
@@ -32,8 +34,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts, personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
@@ -88,12 +90,20 @@ def _has_fresh_crl(ca: CertificateAuthority, records: Records, params: protocol.
     return not ca.may_sign_crls or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]) is not None
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Issue a certificate for each CSR with a CA key on this host, record it, and refresh the CRL if that is due."""
+    if task.step == protocol.DESCRIBE.name:
+        return FlowResult(False, [_describe_ca(task.params)])
     try:
         return _issue(task)
     except NotesNeeded:
         return FlowResult(False, [], relay=NOTES_NEEDED)
+
+
+def _describe_ca(params: protocol.Options) -> protocol.CaRow:
+    ca = ca_settings.load_ca(params)
+    file = key_file_facts.read(params["key"])
+    return protocol.CaRow(algorithm=ca.algorithm, file=file, certificate=_encode_pem(ca.chain[0]))
 
 
 def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:

@@ -116,6 +116,12 @@ CERTIFICATE = PolicyCheck(
     refuses=True,
     exceptions="A certificate that is already in use stays, so that its service keeps working.",
 )
+CA_KEY = PolicyCheck(
+    "The key of a file or token CA signs a certificate",
+    ("algorithms", *_STORAGE_RULES),
+    refuses=True,
+    exceptions="Renewals, `compromise` and inherited rules only warn, so that services keep working.",
+)
 ARCHIVING = PolicyCheck(
     "A key is archived",
     ("archive", "required_recovery_groups", "allowed_recovery_groups", *_GROUP_RULES),
@@ -134,6 +140,9 @@ EXPORT = PolicyCheck(
     refuses=True,
     exceptions="The rules on storage do not apply to the owner's copy.",
 )
+_RECOVERY_EXCEPTIONS = "A policy never stands between a quorum and its data. Disk keys and drills are exempt."
+REQUEST = PolicyCheck("A recovery is requested", ("protection",), refuses=False, exceptions=_RECOVERY_EXCEPTIONS)
+RECOVERY = PolicyCheck("A key is recovered", _STORAGE_RULES, refuses=False, exceptions=_RECOVERY_EXCEPTIONS)
 
 LATER_ARCHIVE = PolicyExemption(
     "A decryption key is generated in a file, and not archived",

@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    advisory_policy,
     batch_sizes,
     controller_paths,
     host_remedies,
@@ -144,6 +145,8 @@ class LifecycleAction(ModuleRunner):
     vault_guard: ClassVar[type[Guard] | None] = None
     #: An unreachable host is a ``HostFailed``, so that the entry file can report what was not done.
     fails_if_unreachable = False
+    #: The option ``policy`` never fails the task, not even if its file is empty.
+    policy_only_warns = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
     #: The options that are paths on the controller. The entry file receives them as absolute paths.
@@ -387,7 +390,13 @@ class LifecycleAction(ModuleRunner):
         params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and uses_from_yaml(self._task, "policy", self._variables):
-            raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
+            if not self.policy_only_warns:
+                raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
+            self._option_warnings = [*self._option_warnings, advisory_policy.EMPTY_FILE_WARNING]
+            params["policy"] = None
+        if self.policy_only_warns and advisory_policy.is_requested(self._variables):
+            params["policy"], warnings = advisory_policy.read(self._templar, self._variables)
+            self._option_warnings = [*self._option_warnings, *warnings]
         for name in self.path_options:
             if params[name]:
                 params[name] = controller_paths.resolve(params[name])

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     fleet_keys,
     kept_files,
     key_findings,
+    named_cas,
     renewal_findings,
     token_findings,
     weak_keys,
@@ -63,6 +64,7 @@ class AuditSettings:
         hosts: All hosts of the inventory, whether audited or not.
         renewal: By host, the settings that determine what a rotation would do.
         playbook_dir: The base directory of relative paths on the controller.
+        cas: The file and token CAs that the inventory names.
     """
 
     policy: Policy | None
@@ -76,6 +78,7 @@ class AuditSettings:
     hosts: frozenset[str] = frozenset()
     renewal: Mapping[str, RenewalSettings] = field(default_factory=dict)
     playbook_dir: str = ""
+    cas: Sequence[named_cas.NamedCa] = ()
 
 
 @dataclass(frozen=True)
@@ -122,6 +125,8 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
     )
     for key, usage in zip(all_keys, usages):
         findings += key_findings.evaluate_key(key, usage, context)
+    ca_keys, notes = named_cas.observe(settings.cas, all_keys, settings.playbook_dir)
+    findings += _evaluate_ca_keys(ca_keys, context, findings)
 
     findings += public_keys.contradictions
     findings += _locate_weak_keys(hosts, all_keys, weaknesses, vault)
@@ -134,7 +139,6 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
     unaudited_hosts = frozenset(host.name for host in hosts if host.problem)
     findings += token_findings.find_token_problems(settings.tokens, unaudited_hosts)
 
-    notes = []
     if weaknesses.note:
         notes.append(weaknesses.note)
 
@@ -157,6 +161,21 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
         notes += vault.survey.roster.problems
 
     return Evaluation(tuple(findings), usages, signing_evidence, tuple(notes), public_keys.unverified_locations)
+
+
+def _evaluate_ca_keys(
+    keys: Sequence[ObservedKey], context: key_findings.KeyContext, earlier: Sequence[Finding]
+) -> list[Finding]:
+    """Return the findings about the CAs' keys, except those that the scan of their hosts has already caused."""
+    locations = {key.location for key in keys}
+    known = {(finding.host, finding.location, finding.detail) for finding in earlier if finding.location in locations}
+    findings = []
+    for key in keys:
+        for finding in key_findings.evaluate_ca_key(key, context):
+            if (finding.host, finding.location, finding.detail) not in known:
+                known.add((finding.host, finding.location, finding.detail))
+                findings.append(finding)
+    return findings
 
 
 def _collect_signing_evidence(

@@ -164,6 +164,14 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
     yield from _evaluate_policy(key, usage, context)
 
 
+def evaluate_ca_key(key: ObservedKey, context: KeyContext) -> Iterator[Finding]:
+    """Yield the findings about the file and the policy for a key that the inventory names as that of a CA."""
+    usage = Usage("certificate_signing", {}, frozenset())
+    yield from _evaluate_file(key, usage, context)
+    yield from _evaluate_certificate_policy(key, usage, context)
+    yield from _evaluate_policy(key, usage, context)
+
+
 class EarliestTime(NamedTuple):
     """The earliest time at which a key is known to have existed.
 
@@ -311,18 +319,29 @@ def _explain_dual_usage(key: ObservedKey, usage: Usage) -> str:
     return f"certificates{also_remote}: {', '.join(sorted(usage.derived))}"
 
 
-def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
-    """Check a key's certificates against the policy, and report a key that should have a certificate but has none."""
+def _list_issued_certificates(key: ObservedKey, vault: ObservedVault | None) -> list[ObservedCertificate]:
+    """Return a key's certificates, without CSRs and those that are only kept."""
     issued = []
     for certificate in key.certificates:
-        if certificate.kind == "certificate" and not kept_files.is_kept(certificate, context.vault):
+        if certificate.kind == "certificate" and not kept_files.is_kept(certificate, vault):
             issued.append(certificate)
+    return issued
 
-    if context.policy:
-        for certificate in issued:
-            for violation in _list_certificate_violations(context.policy, usage.name, certificate, context):
-                yield _build_violation_finding(key, violation, f"{certificate.source}: ")
 
+def _evaluate_certificate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
+    """Check a key's certificates against the policy."""
+    if context.policy is None:
+        return
+    for certificate in _list_issued_certificates(key, context.vault):
+        for violation in _list_certificate_violations(context.policy, usage.name, certificate, context):
+            yield _build_violation_finding(key, violation, f"{certificate.source}: ")
+
+
+def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
+    """Check a key's certificates against the policy, and report a key that should have a certificate but has none."""
+    yield from _evaluate_certificate_policy(key, usage, context)
+
+    issued = _list_issued_certificates(key, context.vault)
     if not issued and not key.installed and _needs_certificate(key, context.vault):
         detail = "no certificate on this host matches it."
         if any(certificate.kind == "certificate" for certificate in key.certificates):

@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
-_HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str}
+_HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}
 _ROTATE = "Run the playbook rotate, and schedule it to run daily."
 _ROTATE_WITHOUT_ISSUER = (
     "Run the playbook rotate, have the successor's CSR certified, and run it again. With an issuer in keyops_keys, "
@@ -75,7 +75,9 @@ def read_settings(option: Mapping[str, Any], now: datetime.datetime) -> dict[str
     settings_by_host = {}
     for host, values in option.items():
         if not isinstance(values, Mapping) or not all(map(_is_host_option, values.items())):
-            raise OptionError(f"renewal: for {host}: give only ahead and ca_certificate as text, and has_issuer")
+            raise OptionError(
+                f"renewal: for {host}: give only ahead, ca_certificate, ca_key and ca_host as text, and has_issuer"
+            )
 
         ahead = due_dates.DEFAULT_AHEAD
         period = values.get("ahead")

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     RefusalNote,
     Row,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files, rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     HostCsr,
@@ -89,6 +89,11 @@ class CertificatePlan:
         """
         has_issuer_failed = bool(self.reply and self.reply.error)
         return bool(self.problem) and not (self.refusal or self.error or has_issuer_failed)
+
+    @property
+    def is_renewal(self) -> bool:
+        """Whether a new certificate replaces an earlier one: that in its file, or that of a successor's predecessor."""
+        return bool(self.inspection["certificate"]) or rotation_files.is_successor_name(self.item["certificate"])
 
     @property
     def has_reply(self) -> bool:

@@ -4,7 +4,8 @@
 
 """Decide which missing keys provisioning may generate as they are declared, before it spends anything on them.
 
-- A key whose issuer is unusable, or whose CSR or certificate could not be written, is not generated.
+- A key whose issuer is unusable, or whose CSR or certificate could not be written, is not generated. Neither is
+  one whose first certificate the policy would refuse because of the CA's key.
 - A combined file with ``rotation_dir`` is *staged*: key and certificate are written below that directory, and the file
   is moved to its path once it is complete. A service that loads a whole directory never finds a key alone.
 
@@ -81,6 +82,32 @@ def find_issuer_errors(
         if error:
             errors[str(item["key"])] = error
     return errors
+
+
+def find_policy_refusals(items: Sequence[KeyItem], policy: object, playbook_dir: str) -> dict[str, ErrorRow]:
+    """Return, by key reference, why the policy would refuse the key of an item's CA for its first certificate."""
+    if policy is None:
+        return {}
+    checked: list[object] = []  # a dictionary cannot be hashed
+    refusals: list[ErrorRow | None] = []
+    errors = {}
+    for item in items:
+        issuer = item["issuer"] or {}
+        if issuer not in checked:
+            checked.append(issuer)
+            refusals.append(_find_policy_refusal(issuer, policy, playbook_dir))
+        refusal = refusals[checked.index(issuer)]
+        if refusal:
+            errors[str(item["key"])] = refusal
+    return errors
+
+
+def _find_policy_refusal(issuer: Mapping[str, Any], policy: object, playbook_dir: str) -> ErrorRow | None:
+    try:
+        registry.load(issuer).check_signing_key(policy, playbook_dir, is_first=True)  # key_certificate warns
+    except KeyopsError as refusal:
+        return build_error_row(refusal)
+    return None
 
 
 def find_unsupported_keys(candidates: Sequence[KeyItem], items: ItemsByModule) -> dict[str, ErrorRow]:

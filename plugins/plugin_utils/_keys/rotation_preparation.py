@@ -109,7 +109,9 @@ def check_before_spending(
             for item in key_lists.get("key_certificate", ()):
                 orders.append(item)
                 owners[item["key"]] = key
-    errors = first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True)
+    first_orders = [item for item in orders if _is_first_certificate(state, owners[item["key"]])]
+    errors = first_certificates.find_policy_refusals(first_orders, state.policy, state.playbook_dir)
+    errors.update(first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True))
     errors.update(first_certificates.find_unsupported_keys(orders, _concatenate(list(lists.values()))))
     state.fail_all(errors, owners)
 
@@ -121,6 +123,17 @@ def check_before_spending(
     if certify_tasks:
         keys = [key for key in lists if state.needs_own_tasks(key)]
         _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
+
+
+def _is_first_certificate(state: RotationState, key: str) -> bool:
+    """Return whether a key's successor gets its item's first certificate, outside the response to a compromise.
+
+    key_certificate takes every successor's certificate for a renewal. It decides itself for a key that stays.
+    """
+    planned = state.planned[key]
+    if state.criteria.compromised or planned.plan.step is NextStep.CERTIFY:
+        return False
+    return planned.row["not_after"] is None and planned.row["other_key_id"] is None
 
 
 def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:

@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_p
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_rounds import ChangeRounds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs, group_policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import find_kem_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
@@ -367,6 +367,7 @@ class _AgendaBuilder:
         events = activity.read_events(self._vault)
         self.agenda.logged_alarms = alarms.find_in_events(events)
         open_items = activity.read_activity(self._vault, self._survey, events)
+        violations = policy_notes.summarize_requests(events)
 
         for request in open_items.requests:
             if not request["possible"]:
@@ -374,7 +375,7 @@ class _AgendaBuilder:
             key_ids = stored_requests.read_verified(self._vault, request["id"]).key_ids
             self._add_vote(
                 request,
-                "approve",
+                Step("approve", request["id"], reason=violations.get(request["id"], "")),
                 key_ids,
                 f"Recovery request {request['id'][:8]} for {request['host']}",
                 f"recover -e keyops_host={request['host']} -e keyops_request_id={request['id']}",
@@ -385,18 +386,18 @@ class _AgendaBuilder:
                 continue
             self._add_vote(
                 decision,
-                "decide",
+                Step("decide", decision["id"]),
                 self._read_target_key_ids(decision["id"]),
                 f"Decision {decision['id'][:8]}",
                 f"decide -e keyops_purpose={decision['purpose']} -e keyops_decision_id={decision['id']}",
             )
 
-    def _add_vote(self, row: OpenRow, step_name: str, key_ids: Sequence[str], title: str, playbook: str) -> None:
+    def _add_vote(self, row: OpenRow, step: Step, key_ids: Sequence[str], title: str, playbook: str) -> None:
         """Add a recovery request or a decision to the to-do list, with a task letter to each agent yet to approve.
 
         Args:
             row: The request's ID, the number of approvals that it still needs, and the awaited recovery agents.
-            step_name: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on a decision.
+            step: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on a decision.
             title: The request's name in messages.
             playbook: The playbook and arguments to run once it is approved.
         """
@@ -406,13 +407,13 @@ class _AgendaBuilder:
         else:
             self.agenda.plan.append(f"{title} is approved. Run the playbook {playbook}")
 
-        if step_name == "approve":
+        if step.name == "approve":
             voters = self._list_approvers(key_ids)
         else:
             voters = [(recorded, current.name) for recorded, current in self._list_voters(key_ids)]
         for recorded, name in voters:
             if name in row["awaited"]:
-                add_due_letter(self.agenda.due_letters, recorded, Step(step_name, row["id"]), key_ids)
+                add_due_letter(self.agenda.due_letters, recorded, step, key_ids)
 
     def _list_approvers(self, key_ids: Iterable[str]) -> list[tuple[RecordedAgent, str]]:
         """Return the agents who may be asked to approve a recovery of these keys, each with their present name.

@@ -118,6 +118,8 @@ class Outbox:
         if step.name == "approve":
             for volume in _list_volumes(objects, scope):
                 greeting += f"\nThis request unlocks {volume}."
+            if step.reason:
+                greeting += f"\nThis request is against the policy: {step.reason}."
         message = Message(sent.letter.dump(), objects)
         files = armour.write(armour.LETTER, message, f"{self.directory}/outbox/{name}.letter", greeting)
         return sent, files

@@ -105,7 +105,11 @@ class Violation:
 
     def message(self) -> str:
         """Return the problem, the violated rule and the remedy in one line."""
-        return f"{self.text} ({_cite(self.rule, self.allowed, self.origin, self.source)}); {self.remedy}"
+        return f"{self.describe()}; {self.remedy}"
+
+    def describe(self) -> str:
+        """Return the problem and the violated rule."""
+        return f"{self.text} ({_cite(self.rule, self.allowed, self.origin, self.source)})"
 
     def describe_rule(self) -> str:
         """Return the violated rule as a sentence for an audit finding, without a full stop."""

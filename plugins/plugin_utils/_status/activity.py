@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
@@ -65,6 +65,7 @@ _DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER_PREFIX = "drill-"
 _SKIPPED_PREFIXES = ("requests/letter/", "requests/mailbox/", released_disk_keys.PREFIX)
 _SIGNED_PREFIX = b'{"payload":'
+_POLICY_MARKER = policy_notes.MARKER.encode()
 
 #: JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
 _EVENT_PREFIXES = (_SIGNED_PREFIX, *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
@@ -92,7 +93,8 @@ def read_events(vault: Vault) -> list[Event]:
     """Return the log events that the status report needs.
 
     These are the events about recoveries, votes that were carried out, and copies of the archive for escrow agencies,
-    and the alarms, some of which have evidence that an archived encryption key is used to sign.
+    and the alarms, some of which have evidence that an archived encryption key is used to sign. The letters also
+    need the events of recovery requests that violate the policy.
     """
     events, _index = read_events_and_index(vault)
     return events
@@ -100,17 +102,17 @@ def read_events(vault: Vault) -> list[Event]:
 
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
     """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
-    selection = event_index.Selection(" ".join([*ACTIONS, "alarm"]), _may_be_needed, _is_needed)
+    selection = event_index.Selection(" ".join([*ACTIONS, "alarm", "policy"]), _may_be_needed, _is_needed)
     return event_index.read_selected(vault, selection)
 
 
 def _may_be_needed(content: bytes) -> bool:
     """Return whether the status report may need the log event with these bytes, without parsing it."""
-    return content.startswith(_EVENT_PREFIXES) or alarms.may_be_alarm(content)
+    return content.startswith(_EVENT_PREFIXES) or alarms.may_be_alarm(content) or _POLICY_MARKER in content
 
 
 def _is_needed(event: Event) -> bool:
-    return event.action in ACTIONS or event.outcome == "alarm"
+    return event.action in ACTIONS or event.outcome == "alarm" or policy_notes.is_noted_request(event)
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:

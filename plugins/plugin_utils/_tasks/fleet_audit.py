@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     disk_checks,
     finding_actions,
     gathered_facts,
+    named_cas,
     renewal_plans,
     signing_response,
     vault_facts,
@@ -231,6 +232,7 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Audit
         hosts=frozenset([*task.hosts, "localhost"]),
         renewal=renewal_plans.read_settings(params["renewal"], now),
         playbook_dir=task.playbook_dir,
+        cas=named_cas.list_named(params["renewal"], _read_mapping(params["declared"], "declared")),
     )
 
 

@@ -9,6 +9,7 @@
 2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. There is
    a warning if a certificate from another tool differs from the CSR, or if the issuer has changed.
 3. Nothing is ordered that the host has kept from an earlier order, or could not store, or from an unusable issuer.
+   The policy may refuse the CA's own key for an item's first certificate (_policy/ca_key_policy.py).
 4. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
    Before either, a key that cannot sign its CSR must answer a challenge (subject_keys.py).
 5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
@@ -293,31 +294,34 @@ def _exclude_shared_issued_paths(plans: Sequence[CertificatePlan]) -> list[Certi
 
 
 def _check_issuers(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
-    """Check each CA that must issue, once per key usage; return the plans, with a failed reply where it cannot."""
-    settings: list[tuple[dict[str, Any], str | None]] = []  # a dictionary cannot be hashed
-    failures: list[issuing.IssuerReply | None] = []
+    """Check each CA that must issue, once per kind of order; return the plans, with warnings or a failed reply."""
+    orders: list[tuple[dict[str, Any], str | None, bool]] = []  # a dictionary cannot be hashed
+    outcomes: list[tuple[issuing.IssuerReply | None, list[str]]] = []
     checked = []
     for plan in plans:
         if not plan.needs_issuer:
             checked.append(plan)
             continue
         usage = plan.csr.usage if plan.csr else plan.item["usage"]
-        if (plan.issuer, usage) not in settings:
-            settings.append((plan.issuer, usage))
-            failures.append(_find_issuer_failure(task, plan.issuer, usage))
-        checked.append(replace(plan, reply=failures[settings.index((plan.issuer, usage))]))
+        order = (plan.issuer, usage, plan.is_renewal)
+        if order not in orders:
+            orders.append(order)
+            outcomes.append(_check_issuer(task, *order))
+        failure, warnings = outcomes[orders.index(order)]
+        checked.append(replace(plan, reply=failure, warnings=plan.warnings + tuple(warnings)))
     return checked
 
 
-def _find_issuer_failure(
-    task: ControllerTask[protocol.Options], issuer: dict[str, Any], usage: str | None
-) -> issuing.IssuerReply | None:
-    """Return a failed reply if it is known in advance that a CA cannot certify keys of this usage."""
+def _check_issuer(
+    task: ControllerTask[protocol.Options], settings: dict[str, Any], usage: str | None, is_renewal: bool
+) -> tuple[issuing.IssuerReply | None, list[str]]:
+    """Return a failed reply if it is known in advance that a CA cannot or must not certify such keys, and warnings."""
     try:
-        registry.load(issuer).check(CheckContext(usage, task.policy, task.playbook_dir))
+        issuer = registry.load(settings)
+        issuer.check(CheckContext(usage, task.policy, task.playbook_dir))
+        return None, issuer.check_signing_key(task.policy, task.playbook_dir, is_first=not is_renewal)
     except KeyopsError as error:
-        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
-    return None
+        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__), []
 
 
 def _call_issuers(plans: Sequence[CertificatePlan], context: IssuerContext) -> list[CertificatePlan]:
@@ -456,6 +460,8 @@ def _build_result(
 ) -> TaskResult:
     """Return the task's result. Its ``waiting`` lists the CSRs that other Ansible tasks must submit to their CA."""
     batch_scope = "" if task.lockstep else task.host
+    if task.policy is not None:  # one host submits a batch, with its own policy
+        batch_scope += f" {task.policy}"
     rows = []
     waiting: list[protocol.WaitingRow] = []
     diff = []
@@ -465,7 +471,8 @@ def _build_result(
         rows.append(row)
         if plan.needs_issuer and not task.check_mode:
             batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
-            waiting.append({**row, "batch": batch, "issued_path": issued_files.build_path(plan.item)})
+            issued_path = issued_files.build_path(plan.item)
+            waiting.append({**row, "batch": batch, "issued_path": issued_path, "is_renewal": plan.is_renewal})
         if row["changed"]:
             diff.append(certificate_plans.build_diff(plan))
         if not plan.error:
@@ -475,5 +482,5 @@ def _build_result(
     if waiting:
         result["waiting"] = waiting
     result["diff"] = diff
-    result["warnings"] = warnings
+    result["warnings"] = list(dict.fromkeys(warnings))
     return result

@@ -13,7 +13,8 @@ from __future__ import annotations
 import contextlib
 import os
 import posixpath
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TypeVar
@@ -28,10 +29,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
     RelayedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    HostReply,
+    add_warnings,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     approving_agents,
     disk_requests,
@@ -44,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, records, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
@@ -75,12 +81,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         relay = protocol.RecoverRequest(
             head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use, disk_key_ids=list(disk_keys)
         )
+        if task.policy is not None:
+            relay["describe_files"] = True
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
             reply = task.call(protocol.RECOVER, relay, keys=items)
+        policy_warnings, violated_rules = _compare_with_policy(task.policy, other_items, reply, contents)
         if not task.check_mode:
             event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
     if event_keys:
-        task.log.write("recover", "success", event_keys, f"request {request_id}")
+        _log_recovery(task, request_id, event_keys, violated_rules)
         recovered_disk_ids = disk_keys.keys() & reply.relay["unclosed"]
         released_disk_keys.add_note(task.vault, recovered_disk_ids, released_disk_keys.RequestNote(request_id))
         # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
@@ -92,6 +101,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
+    warnings += policy_warnings
     warnings += contents.problems
     warnings += file_problems
     warnings += known_heads.list_warnings(task.vault)
@@ -107,6 +117,60 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
     return {**result, "next_steps": next_steps}
+
+
+def _log_recovery(
+    task: ControllerTask[protocol.Options],
+    request_id: str,
+    event_keys: Sequence[tuple[str, str]],
+    violated_rules: Mapping[str, Sequence[str]],
+) -> None:
+    """Write one event for the keys that violate the same rules. A key's own detail is too short to hold them."""
+    keys_by_detail: dict[str, list[tuple[str, str]]] = {}
+    for key_id, quorum in event_keys:
+        detail = policy_notes.append(f"request {request_id}", violated_rules.get(key_id, ()))
+        keys_by_detail.setdefault(detail, []).append((key_id, quorum))
+    for detail, keys in keys_by_detail.items():
+        task.log.write("recover", "success", keys, detail)
+
+
+def _compare_with_policy(
+    policy: object,
+    items: Sequence[protocol.KeyItem],
+    reply: HostReply[protocol.RecoverReply, protocol.Row],
+    contents: VaultContents,
+) -> tuple[list[str], Mapping[str, Sequence[str]]]:
+    """Return the warnings and, by key ID, the violated rules of those of these keys that are recovered."""
+    if policy is None:
+        return [], {}
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import key_storage, recovery_policy
+
+    refused = {row.get("key_id") for row in reply.results if row.get("refusal")}
+    files = reply.relay.get("files", {})
+    destinations = []
+    for item in items:
+        key_id = item["key_id"]
+        revisions = records.list_valid(contents.revisions[key_id])
+        if key_id in refused or not revisions:
+            continue
+        file = files.get(key_id, UNKNOWN_FILE)
+        key_storage.check_reported(file)
+        file = _complete_file_facts(file, item)
+        destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file))
+    outcome = recovery_policy.check_destinations(policy, destinations)
+    return outcome.warnings, outcome.rules
+
+
+def _complete_file_facts(file: KeyFileFacts, item: protocol.KeyItem) -> KeyFileFacts:
+    """Return a key file's attributes, with the item's options for those that the host cannot know, as in check mode."""
+    encrypted = item["passphrase"] is not None if file["encrypted"] is None else file["encrypted"]
+    if file["mode"] is not None:
+        return {**file, "encrypted": encrypted}
+    # A numeric owner or group is left out, because only the host can resolve it.
+    owner, group = (None if name is None or name.isdecimal() else name for name in (item["owner"], item["group"]))
+    mode = int(item["mode"], 8) if re.fullmatch("[0-7]{3,4}", item["mode"]) else None
+    return KeyFileFacts(mode=mode, owner=owner, group=group, encrypted=encrypted)
 
 
 def _prepare_identities(

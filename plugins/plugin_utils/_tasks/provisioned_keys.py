@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     ItemsByModule,
     Options,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -202,10 +203,16 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     issuer_errors = first_certificates.find_issuer_errors(candidates, task.policy, task.playbook_dir, decrypt=False)
     issuer_errors.update(first_certificates.find_unsupported_keys(candidates, items))
     staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
-    host.next_request["new_keys"] = first_certificates.build_checks(candidates, {*issuer_errors, *staged_paths})
+    ordinary = [item for item in candidates if not rotation_files.is_successor_name(item["certificate"])]
+    refusals = first_certificates.find_policy_refusals(ordinary, task.policy, task.playbook_dir)
+    to_hold = {*issuer_errors, *refusals, *staged_paths}
+    host.next_request["new_keys"] = first_certificates.build_checks(candidates, to_hold)
     try:
         return host, run_steps(task, host, _MISTAKES), []
     except KeysHeld as interruption:
+        for row in interruption.held:
+            if row["key"] in refusals and not row["has_certificate"]:
+                issuer_errors.setdefault(row["key"], refusals[row["key"]])
         return _provision_around(task, interruption.held, issuer_errors, staged_paths)
 
 

@@ -7,13 +7,13 @@
 1. Read the keys' records and freezes. Without ``keys`` or ``disk``, these are all of the owner's archived keys,
    except disk keys.
 2. Decide which of them can be requested.
-3. Have the host create and sign the request.
+3. Have the host create and sign the request. A destination that violates the policy causes only a warning.
 4. Write the event, the request, and the files for agents who cannot reach the vault.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -51,7 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -110,6 +111,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
+    policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
+    warnings += policy_warnings
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
@@ -126,7 +129,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
     if disk_keys:
         _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
-    return _store_request(task, key_ids, reply.relay["envelope"], result)
+    return _store_request(task, key_ids, reply.relay["envelope"], result, violations)
+
+
+def _compare_with_policy(
+    policy: object, items: Iterable[protocol.KeyItem], revisions: RevisionsByKey
+) -> tuple[list[str], Mapping[str, Sequence[str]]]:
+    """Return the warnings and, by key ID, the violations of the destinations. Files have no attributes yet."""
+    if policy is None:
+        return [], {}
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import recovery_policy
+
+    disk_keys = disk_requests.find_disk_keys(revisions)
+    destinations = []
+    for item in items:
+        key_id = item["key_id"]
+        if key_id not in disk_keys:
+            usage = records.list_valid(revisions[key_id])[-1].usage
+            destinations.append(recovery_policy.Destination(key_id, usage, item["key"] or "", UNKNOWN_FILE))
+    outcome = recovery_policy.check_destinations(policy, destinations)
+    return outcome.warnings, outcome.violations
 
 
 def _check_selection(params: protocol.Options) -> None:
@@ -277,19 +300,23 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
 
 
 def _store_request(
-    task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult
+    task: ControllerTask[protocol.Options],
+    key_ids: list[str],
+    envelope: str,
+    result: TaskResult,
+    violations: Mapping[str, Sequence[str]],
 ) -> TaskResult:
     """Log and store a host's request to recover archived keys, if it is new; return the updated task result.
 
     ``envelope`` is the signed request in base64. If the option ``agent_files`` names a directory, the request is also
-    written there for recovery agents who work offline.
+    written there for recovery agents who work offline. The event records the policy's ``violations``, by key ID.
     """
     request_id = cast(protocol.ReturnValues, result)["request_id"]
     path = paths.recovery_request(request_id)
     # This is checked on every run, because an earlier one may have been interrupted after the host's step.
     if not task.vault.exists([path]):
         # The event comes first: an interruption leaves one event too many, never a request without its event.
-        event_keys = [(key_id, "") for key_id in key_ids]
+        event_keys = [(key_id, policy_notes.append("", violations.get(key_id, ()))) for key_id in key_ids]
         detail = f"request {request_id}: {task.params['reason']}"
         task.log.write("request", "success", event_keys, detail, new_keys=True)
         task.vault.create({path: canonical.decode_base64(envelope)})

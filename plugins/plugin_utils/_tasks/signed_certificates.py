@@ -1,24 +1,83 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of signed_certificates: the CA gets the vault's notes of revocations before it signs a CRL."""
+"""The controller side of signed_certificates.
+
+1. With a policy, the host describes the CA's key. If the policy refuses it, only the renewals are signed.
+2. The CA gets the vault's notes of revocations before it signs a CRL.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    add_warnings,
+    explain_malformed_reply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Issue certificates on the CA's host."""
+    csrs = task.params["requests"]
+    if task.policy is None or not csrs:
+        return _sign(task, csrs)
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import ca_key_policy, key_storage
+
+    ca = _read_ca(task)  # 1
+    key_storage.check_reported(ca["file"])
+    name = issuer_settings.describe_ca(task.params)
+    renewals = set(task.params["renewals"])
+    has_first = not renewals.issuperset(csrs)
+    try:
+        warnings = ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, has_first)
+    except PolicyRefused as refusal:
+        if task.params["on_refusal"] == "fail":
+            raise
+        refused_row = IssuedRow(issued=None, issued_by=ca["certificate"], error=str(refusal))
+        warnings = ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, is_first=False)
+        return add_warnings(_sign_renewals(task, refused_row), warnings)
+    return add_warnings(_sign(task, csrs), warnings)
+
+
+def _read_ca(task: ControllerTask[protocol.Options]) -> protocol.CaRow:
+    """Return the host's description of the CA."""
+    rows = task.call(protocol.DESCRIBE, None, requests=[], renewals=[]).results
+    with explain_malformed_reply("its CA"):
+        if len(rows) != 1:
+            raise FormatError("the rows do not match the task")
+        canonical.check_fields(rows[0], {"algorithm": str, "file": dict, "certificate": str}, "a row")
+    return rows[0]
+
+
+def _sign_renewals(task: ControllerTask[protocol.Options], refused_row: IssuedRow) -> TaskResult:
+    """Sign only the renewals, and return a result in which each other CSR has ``refused_row``."""
+    csrs = task.params["requests"]
+    renewals = set(task.params["renewals"])
+    accepted = [csr for csr in csrs if csr in renewals]
+    result = _sign(task, accepted)  # even if there are none, because the CRL may be due
+    rows_by_csr = dict(zip(accepted, result["results"]))
+    return {**result, "results": [rows_by_csr.get(csr, refused_row) for csr in csrs]}
+
+
+def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskResult:
     warnings: list[str] = []
     has_notes = task.vault is not None and key_notes.has_revocations(task.vault)
     digest = None if has_notes else ""
-    reply = revocation_notes.call_ca(
-        lambda notes: task.call(protocol.SIGN, notes), task.vault, task.check_mode, warnings, digest
+    reply = revocation_notes.call_ca(  # 2
+        lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), renewals=[]),
+        task.vault,
+        task.check_mode,
+        warnings,
+        digest,
     )
     return add_warnings(reply.raw, warnings)

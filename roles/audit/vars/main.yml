@@ -20,6 +20,8 @@ __keyops_audit_renewal: >-
   {%- set _ = by_host.update({host: {
         'ahead': variables.keyops_rotate_ahead | default(play_ahead) | string,
         'has_issuer': issuer | length > 0,
+        'ca_key': ca.key | default('') | string,
+        'ca_host': ca.host | default('') | string,
         'ca_certificate': '' if 'host' in ca else ca.certificate | default('') | string}}) -%}
   {%- endfor -%}
   {{ by_host }}

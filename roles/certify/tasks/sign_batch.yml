@@ -16,6 +16,8 @@
     ca_issuers_url: "{{ __keyops_ca.ca_issuers_url | default(omit) }}"
     ocsp_url: "{{ __keyops_ca.ocsp_url | default(omit) }}"
     requests: "{{ __keyops_batch.requests }}"
+    renewals: "{{ __keyops_batch.renewals }}"
+    policy: "{{ keyops_policy | default(omit) }}"
     # A CSR waits for this task only after key_certificate has challenged a key that cannot sign.
     possession_verified: true
     on_refusal: skip

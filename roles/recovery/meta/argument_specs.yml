@@ -39,6 +39,11 @@ argument_specs:
           The vault, as in the option C(vault) of the modules.
           Required to archive or recover keys. Without it, signing keys are not entered in the signing register.
         type: dict
+      __keyops_policy:  # under its own name, a policy file that is missing would stop the recovery
+        aliases: [keyops_policy]
+        description: The policy. A destination that violates it causes a warning, but never stops the recovery.
+        type: raw
+        version_added: 1.2.0
       keyops_reason:
         description: Why the keys are needed. The agents read it before they approve.
         type: str

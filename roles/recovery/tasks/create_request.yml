@@ -18,6 +18,8 @@
     signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+  vars:
+    __keyops_reads_policy: true  # see recover.yml
   register: keyops_request
 
 - name: Show what to tell the agents

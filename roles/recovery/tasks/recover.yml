@@ -44,6 +44,9 @@
         into: "{{ keyops_recover_into | default(omit) }}"
         agent_files: "{{ keyops_agent_files | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
+      vars:
+        # The action reads keyops_policy itself. In the option policy, a policy file that is missing would fail the task.
+        __keyops_reads_policy: true
       register: __keyops_recovery
   always:
     - name: Count the changes of a failed task in the recap

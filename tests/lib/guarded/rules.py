@@ -206,6 +206,51 @@ def _expend_old_key(bench: Bench) -> Attempt:
     return Attempt(options, lambda: not old.exists())
 
 
+def _for_ca(attempt: Attempt) -> Attempt:
+    """Try one rule for the CA's key. test_ca_key_policy.py tries the others."""
+    return _only("encrypted_file", replace(attempt, usage="certificate_signing"))
+
+
+def _sign_first(bench: Bench) -> Attempt:
+    bench.firm.archive("mail1")
+    bench.succeed("csr", keys=[_build_csr_item(bench)])
+    records = bench.directory / "ca-records"
+    options = {**bench.issuer["authority"], "requests": [bench.csr.read_text()], "records": str(records)}
+    return _for_ca(Attempt(options, lambda: any(records.rglob("issued/*"))))
+
+
+def _order_first(bench: Bench) -> Attempt:
+    bench.firm.archive("mail1")
+    bench.succeed("csr", keys=[_build_csr_item(bench)])
+    item = {"path": str(bench.csr), "certificate": str(bench.certificate), "issuer": bench.issuer}
+    return _for_ca(Attempt({"keys": [item]}, bench.certificate.exists))
+
+
+def _provision_first(bench: Bench) -> Attempt:
+    return _for_ca(_provision("encrypted_file", "mail.key")(bench))
+
+
+def _rotate_uncertified(bench: Bench) -> Attempt:
+    key_id = bench.firm.archive("mail1")
+    options = {"keys": [bench.declare_certified()], "issuer": bench.issuer, "key_ids": [key_id], **bench.archiving}
+    return _for_ca(Attempt(options, _watch(bench, "mail.key")))
+
+
+def _request(bench: Bench) -> Attempt:
+    keys = [{"key_id": bench.firm.archive("mail1"), "key": str(bench.key)}]
+    options = {"keys": keys, "key_owner": "owner", "reason": "lost", **bench.firm.scene.requester(bench.host)}
+    return Attempt(options, bench.watch_vault("requests/"))
+
+
+def _recover(bench: Bench) -> Attempt:
+    options = _request(bench).options
+    bench.key.unlink()
+    request_id = bench.succeed("recovery_request", **options)["request_id"]
+    for name in ("anna", "ben"):
+        bench.firm.people[name].approve(bench.vault_path, request_id, "owner")
+    return Attempt({"request_id": request_id, "keys": [{**options["keys"][0], "mode": "0640"}]}, bench.key.exists)
+
+
 ROWS = {
     ("private_key", guards.KEY): _generate,
     ("private_key", guards.WAIVER): _waive_archive,
@@ -215,6 +260,12 @@ ROWS = {
     ("csr", guards.CSR): _create_csr,
     ("key_certificate", guards.CERTIFICATE): _install_certificate,
     ("key_rotation", guards.CERTIFICATE): _switch,
+    ("signed_certificates", guards.CA_KEY): _sign_first,
+    ("key_certificate", guards.CA_KEY): _order_first,
+    ("provisioned_keys", guards.CA_KEY): _provision_first,
+    ("rotated_keys", guards.CA_KEY): _rotate_uncertified,
+    ("recovery_request", guards.REQUEST): _request,
+    ("key_recovery", guards.RECOVERY): _recover,
     ("key_export", guards.EXPORT): _export,
     ("recovery_agents", guards.GROUP_CHANGE): _start_resharing,
     ("handover_completion", guards.GROUP_CHANGE): _complete_resharing,

@@ -90,7 +90,8 @@ def find_policy_violation(world, **variables):
     directory = world.desk / "audit"
     run(world, "audit", succeeds=False, keyops_audit_dir=str(directory), **variables)
     findings = json.loads((directory / "audit.json").read_text())["findings"]
-    (finding,) = (finding for finding in findings if finding["id"] == "KL023")
+    of_hosts = [finding for finding in findings if finding["place"] != str(world.authority.key_path)]
+    (finding,) = (finding for finding in of_hosts if finding["id"] == "KL023")
     return finding
 
 

@@ -20,8 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     WrongPassphrase,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import CaKeyFacts, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
@@ -69,6 +71,20 @@ def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsEr
     elif isinstance(error, WrongPassphrase):
         message += ". Correct issuer.authority.key_passphrase"
     return type(error)(message)
+
+
+def check_key_policy(params: Options, is_on_controller: bool, policy: object, is_first: bool) -> list[str]:
+    """Compare a CA's key with the policy; return warnings or raise PolicyRefused.
+
+    Of a key on another host, only its location is known here. signed_certificates checks the rest there.
+    """
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import ca_key_policy
+
+    facts = CaKeyFacts(algorithm=None, file=UNKNOWN_FILE)
+    if is_on_controller:
+        facts = CaKeyFacts(algorithm=ca_settings.load_ca(params).algorithm, file=key_file_facts.read(params["key"]))
+    return ca_key_policy.check_ca_key(policy, issuer_settings.describe_ca(params), params["key"], facts, is_first)
 
 
 def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object) -> None:

@@ -75,6 +75,13 @@ class AuthorityIssuer(Issuer):
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy)
 
+    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
+        if policy is None:
+            return []
+        local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
+        params, _warnings = issuer_settings.read_ca_options(local_settings, playbook_dir)
+        return authority_checks.check_key_policy(params, "host" not in self.settings, policy, is_first)
+
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes

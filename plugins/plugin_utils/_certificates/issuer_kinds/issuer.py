@@ -185,6 +185,13 @@ class Issuer(ABC):
             return "they cannot sign their CSRs"
         return ""
 
+    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
+        """Compare the CA's key with a policy, if this collection signs with it. ``check`` has passed.
+
+        Return warnings, or raise PolicyRefused. ``is_first`` is whether it is to sign an item's first certificate.
+        """
+        return []
+
     def needs_tasks(self) -> bool:
         """Return whether only the tasks ``ask_KIND.yml`` of the role certify can issue, instead of ``issue``."""
         return False
@@ -201,7 +208,7 @@ class Issuer(ABC):
         """Return a digest that is equal for all CSRs that one task can sign together, or "" if there is no such task.
 
         Args:
-            scope: A host name, or empty if the CSRs of several hosts may be signed together.
+            scope: Text that differs between hosts whose CSRs must not be signed together.
         """
         return ""
 

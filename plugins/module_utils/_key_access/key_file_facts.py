@@ -1,0 +1,30 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read the attributes of a key file that a policy has rules for. The key is not decrypted."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
+
+
+def read(location: str) -> KeyFileFacts:
+    """Return the attributes of the key file at a location. They are unknown for a token or an unreadable file."""
+    if reference.is_token(location):
+        return UNKNOWN_FILE
+    try:
+        existing = safe_files.read_key_file(reference.parse_path(location).path)
+    except KeyopsError:  # the code that uses the key reports the cause
+        return UNKNOWN_FILE
+    if existing is None:
+        return UNKNOWN_FILE
+
+    try:
+        encrypted = key_file.is_encrypted(existing.content)
+    except KeyUnreadable:  # such as an age identity file
+        encrypted = None
+    return KeyFileFacts(mode=existing.mode, owner=existing.owner, group=existing.group, encrypted=encrypted)

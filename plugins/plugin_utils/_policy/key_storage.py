@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Evaluate where and how an existing key is stored, for the keys that a task uses or restores but does not generate."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_evaluation import Violations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+
+_FILE_FIELDS = {"mode": int, "owner": str, "group": str, "encrypted": bool}
+
+
+def evaluate(policy: Policy, usage: str, location: str, file: KeyFileFacts) -> Violations:
+    """Return the violations of ``protection`` and, for a key in a file, of the rules for files."""
+    if reference.is_token(location):
+        return policy_evaluation.evaluate_protection(policy, usage, "token")
+
+    owner = file["owner"] and escape_controls(file["owner"])
+    group = file["group"] and escape_controls(file["group"])
+    of_file = policy_evaluation.evaluate_file(
+        policy, usage, mode=file["mode"], owner=owner, group=group, encrypted=file["encrypted"]
+    )
+    return policy_evaluation.evaluate_protection(policy, usage, "file") + of_file
+
+
+def check_reported(file: object) -> None:
+    """Raise FormatError unless a part of a host's reply has the form of ``KeyFileFacts``."""
+    with explain_malformed_reply("a key file"):
+        if not isinstance(file, dict) or file.keys() != _FILE_FIELDS.keys():
+            raise FormatError("its members are wrong")
+        for name, kind in _FILE_FIELDS.items():
+            if not isinstance(file[name], kind | None):
+                raise FormatError(f"{name} has the wrong type")

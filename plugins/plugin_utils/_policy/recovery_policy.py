@@ -1,0 +1,63 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Compare the destinations of recovered keys with the policy.
+
+A policy never stands between a quorum and its data: nothing here raises, not even for an invalid policy. Only the
+rules on storage apply. An old key keeps its algorithm, and the callers leave out disk keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import key_storage, policy_loading
+
+_REMEDY = "the recovery goes on. Choose a destination that complies, or correct it afterwards"
+
+
+@dataclass(frozen=True)
+class Destination:
+    """Where a key is recovered. ``location`` is empty for a file whose path is not chosen yet."""
+
+    key_id: str
+    usage: str
+    location: str
+    file: KeyFileFacts
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The violations of a recovery.
+
+    Attributes:
+        violations: By key ID, each violation with its rule, for the event. A key that complies has no entry.
+        rules: The same, with only the path of each rule.
+    """
+
+    warnings: list[str]
+    violations: Mapping[str, list[str]] = field(default_factory=dict)
+    rules: Mapping[str, list[str]] = field(default_factory=dict)
+
+
+def check_destinations(option: object, destinations: Iterable[Destination]) -> Outcome:
+    """Evaluate the destinations against the option ``policy``."""
+    try:
+        policy = policy_loading.load_policy(option)
+    except PolicyError as error:
+        return Outcome([f"the recovery is not compared with the policy, which is invalid: {error}"])
+
+    warnings = []
+    violations: dict[str, list[str]] = {}
+    rules: dict[str, list[str]] = {}
+    for destination in destinations:
+        name = destination.location or f"key {destination.key_id[:16]}..."
+        for violation in key_storage.evaluate(policy, destination.usage, destination.location, destination.file):
+            warnings.append(f"{name} is recovered against the policy: {replace(violation, remedy=_REMEDY).message()}")
+            violations.setdefault(destination.key_id, []).append(violation.describe())
+            rules.setdefault(destination.key_id, []).append(violation.rule)
+    return Outcome(warnings, violations, rules)
