@@ -82,6 +82,7 @@ action_groups:
     - vault_settings
   # The modules that take the option `vault`.
   vault:
+    - hsm_token
     - private_key
     - private_key_info
     - disk_keys

@@ -6,9 +6,14 @@
 
 from __future__ import annotations
 
+from typing import Any, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_token import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.hsm_token import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.hsm_token import is_guarded, run
 
 
 class ActionModule(LifecycleAction):
@@ -16,3 +21,14 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(guards.TOKEN_CONTENT,), policy=())
+    process = staticmethod(run)
+    vault_guard = VaultGuard
+    only_reads_vault = True
+    accepts_missing_vault = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        """Return the options, without a vault that the task does not need: it may come from ``module_defaults``."""
+        params = super()._validate_options()
+        if not is_guarded(cast(Options, params)):
+            params["vault"] = None
+        return params

@@ -61,7 +61,20 @@ options:
         description: >-
           The serial number of the token whose objects may be permanently destroyed by O(tokens[].reinitialize).
         type: str
+  protected_keys:
+    description:
+      - The PKCS#11 URIs of keys that O(tokens[].reinitialize) must not destroy. Paths are ignored.
+      - If it is set, even to an empty list, a token is kept with a warning if it holds one of these keys, their
+        successors or predecessors, or a key that O(vault) knows to be in use on any host. A vault that is known to be
+        rolled back or migrated is then refused. The role C(provision) sets it.
+      - Without it, O(vault) is not used.
+    type: list
+    elements: str
+    version_added: 1.2.0
+  vault:
+    version_added: 1.2.0
 extends_documentation_fragment:
+  - keyops.lifecycle.vault
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.attributes
@@ -77,7 +90,7 @@ attributes:
     description: A second run with the same options changes nothing.
     support: partial
     details:
-      - O(tokens[].reinitialize) initialises the token on every run.
+      - O(tokens[].reinitialize) initialises the token on every run, unless O(protected_keys) prevents that.
 seealso:
   - module: keyops.lifecycle.hsm_info
 author:
@@ -182,7 +195,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
 
 ARGUMENT_SPEC = {
+    **_options.VAULT,
     **_options.STATE_DIR,
+    "protected_keys": {"type": "list", "elements": "str", "no_log": False},
     "tokens": {
         "type": "list",
         "elements": "dict",

@@ -97,7 +97,7 @@ results:
         - V(waiting) means that the successor exists but has no certificate, V(ready) that it can be activated, and
           V(switched) that it is active but the services have not loaded it yet.
         - V(renew) means that only the certificate is due, with O(keys[].reuse_key). V(shared) means that the key is
-          due, but other hosts decrypt with the same key.
+          due, but other hosts decrypt with the same key, or have it on a token.
       type: str
       returned: success
     reasons:

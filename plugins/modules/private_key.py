@@ -137,6 +137,7 @@ results:
       description:
         - What was done, V(created), V(kept), V(adjusted) (mode or owner), V(replaced) or V(removed).
         - V(absent) when there was nothing to remove.
+        - A key on a token that other hosts use is V(kept), with a warning, although its state is V(absent).
       type: str
       returned: always
       sample: created

@@ -140,13 +140,16 @@ SAFE = {
         "_swap_files": "the new key has its second name before the old key takes the first",
     },
     "module_utils/_rotation/rotation_on_tokens.py": {
-        "_move_pair": "the same key exists under its new label",
+        "_move_pair": "the same key exists under its new label; token_removal.py has found no other user",
         "_remove_orphaned_public_key": FRAGMENT,
         "_exclude_partial_keys": FRAGMENT,
     },
     "module_utils/_tasks/hsm_certificate.py": {"_remove_certificates": "certificate objects"},
     "module_utils/_tasks/hsm_token.py": {
-        "_apply_decision": "NOT checked: erases a token with objects, but only if destroy_objects has its serial number"
+        "_apply_decision": (
+            "erases a token with objects only if destroy_objects has its serial number; with protected_keys, as in the "
+            "role, only if no key on it is declared or in use. NOT checked for archives"
+        )
     },
     "module_utils/_key_access/open_tokens.py": {"OpenToken.remove_leftovers": FRAGMENT},
     "module_utils/_fs/safe_directories.py": {"_remove_unlocked": TEMPORARY},

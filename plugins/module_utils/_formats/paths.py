@@ -188,6 +188,16 @@ def observed_keys(host_digest: str, number: int) -> str:
     return f"signing/installed/{host_digest[:32]}{number:012d}"
 
 
+def token_keys(host_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of a host's keys on tokens."""
+    return f"signing/token/{host_digest[:32]}{number:012d}"
+
+
+def token_user(key_id: str, number: int) -> str:
+    """Return the vault path of a note that names a host which has had this key on a token."""
+    return f"signing/user/{key_id[:32]}{number:012d}"
+
+
 def disk_slots(host_digest: str, number: int) -> str:
     """Return the vault path of a note in the journal of a host's LUKS keyslots."""
     return f"freezes/disk/{host_digest[:32]}{number:012d}"

@@ -139,8 +139,8 @@ class PlannedAction:
     """The planned action for one key.
 
     Attributes:
-        action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, or ``lose`` (an
-            archived key is expected but missing, so nothing is done).
+        action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, ``lose`` (an
+            archived key is expected but missing, so nothing is done), or ``leave`` (other hosts use a key to remove).
         removal, permit: For ``replace`` and ``remove``, the risk of destroying the existing key, and the permission.
     """
 

@@ -35,6 +35,7 @@ _REPORTED_ACTIONS = {
     "remove": "removed",
     "none": "absent",
     "lose": "lost",
+    "leave": "kept",
 }
 _NO_KEY = KeyDescription(
     key_id=None, algorithm=None, usage=None, public_key=None, encrypted=None, mode=None, owner=None, group=None
@@ -149,7 +150,7 @@ def _build_outcome(decision: PlannedAction, facts: KeyDescription) -> Outcome:
 
 def _build_result_row(decision: PlannedAction, facts: KeyDescription, action: str) -> Row:
     """Return a key's entry in the module's ``results``."""
-    changed = action not in ("keep", "none", "lose")
+    changed = action not in ("keep", "none", "lose", "leave")
     state = decision.spec.state
     return {"key": decision.spec.key, "state": state, "changed": changed, "action": _REPORTED_ACTIONS[action], **facts}
 

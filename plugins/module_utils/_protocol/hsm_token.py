@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options and result rows of hsm_token."""
+"""Declare the options, steps, relays and result rows of hsm_token."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ class Options(StateDirOptions):
     """The options of hsm_token."""
 
     tokens: list[TokenItem]
+    protected_keys: list[str] | None
 
 
 class Row(TokenFactsRow):
@@ -43,4 +44,25 @@ class Row(TokenFactsRow):
     changed: bool
 
 
-APPLY: Step[None, None, Row] = Step(None)
+class Contents(TypedDict):
+    """The keys on a token that ``reinitialize`` would erase."""
+
+    uri: str
+    #: The items of ``protected_keys`` that may be on this token, and those that are.
+    declared: list[str]
+    held: list[str]
+    #: The IDs of its keys, from private and public key objects.
+    key_ids: list[str]
+    #: Whether private objects could be listed.
+    is_complete: bool
+
+
+class ApplyRequest(TypedDict):
+    """By the URI of each token that may be erased despite ``protected_keys``, the IDs of its unused keys."""
+
+    erasable: dict[str, list[str]]
+
+
+#: Changes nothing. It has a row for each existing token with ``reinitialize``.
+INSPECT: Step[None, None, Contents] = Step("inspect")
+APPLY: Step[ApplyRequest | None, None, Row] = Step(None)

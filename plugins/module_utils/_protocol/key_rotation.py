@@ -165,7 +165,13 @@ class SwitchRequest(TypedDict):
     verdicts: dict[str, CertificateVerdict]
 
 
-class AnnouncedRequest(TypedDict):
+class _SharedKeys(TypedDict, total=False):
+    """The IDs of the old keys on tokens that other hosts may use."""
+
+    shared: list[str]
+
+
+class AnnouncedRequest(_SharedKeys):
     """The IDs of the old keys of which the vault has archive records."""
 
     recorded: list[str]

@@ -96,15 +96,19 @@ class ProvisionRequest(TypedDict, total=False):
     announce: bool
     #: For the step ``confirmed``: by key ID, the digest of the sealed key that the controller found in the vault.
     confirmed: dict[str, str]
+    #: The IDs of the keys on tokens that no other host has. If it is given, no other key on a token is destroyed.
+    unshared: list[str]
 
 
 class ProvisionReply(TypedDict, total=False):
-    """The relay from the host. With ``unlocated``, ``unconfirmed`` or ``announced``, nothing was changed."""
+    """The relay from the host. With any of the first four members, nothing was changed."""
 
     #: By key ID, the usage of each receipt without a location that may belong to a missing key.
     unlocated: dict[str, str]
     #: The keys that are removed only if the controller confirms their archives.
     unconfirmed: list[UnconfirmedRemoval]
+    #: By key reference, the ID of each key on a token that is destroyed only if it is ``unshared``.
+    on_tokens: dict[str, str]
     #: The rows are a prediction.
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).

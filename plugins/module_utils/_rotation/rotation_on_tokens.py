@@ -129,7 +129,7 @@ def run(
                 _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
             return [_switch(key, state_dir, warnings) for key in keys]
         request = task.read_relay(protocol.ANNOUNCED)
-        return [_finish_rotation(key, state_dir, request["recorded"], warnings) for key in keys]
+        return [_finish_rotation(key, state_dir, request, warnings) for key in keys]
 
 
 def _exclude_partial_keys(token: OpenToken, removes: bool) -> None:
@@ -513,11 +513,13 @@ def _build_result_row(
     }
 
 
-def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
+def _finish_rotation(
+    key: _ObservedKey, state_dir: str, request: protocol.AnnouncedRequest, warnings: list[str]
+) -> protocol.Row:
     """Finish a token key's rotation once services use the new key, and return its entry in the module's ``results``.
 
     The old key is destroyed if it has only signed. It is kept if data may be encrypted to it, as is assumed for the
-    archived keys in ``archived_ids``. If it can also sign, a warning is then added to ``warnings``.
+    archived keys in ``request``, or if other hosts may use it. If it can sign, a warning is then added to ``warnings``.
     """
     if key.pending_switch is None or key.token is None or not key.switched:
         return _build_result_row(key, key.state, False)
@@ -527,7 +529,9 @@ def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str],
     _remove_orphaned_public_key(key.token, old_id, old_label)
     pair = _find_pair(key.token, old_id, old_label)
     if pair is not None and not _may_encrypt(pair.private) and key.item["old_keys"] != "keep":
-        if old_id not in archived_ids and _is_signing_key(key.item, pair.private, state_dir):
+        if old_id in request.get("shared", ()):
+            warnings.append(f"{key.location}: the old key {old_id[:16]}... is kept, because other hosts may use it")
+        elif old_id not in request["recorded"] and _is_signing_key(key.item, pair.private, state_dir):
             removal = _inspect_replaced(key.item, pair.private, state_dir)
             _destroy(removal, pair)
             key.token.read_objects(in_full=True)

@@ -10,11 +10,14 @@
 A token that holds objects is erased only if that is requested twice, the second time with its serial number. A run that
 is killed between initializing a token and setting its user PIN leaves it without one, and the next run sets it. A lock
 admits one process per library, or two processes could initialize two tokens with the same label.
+
+With ``protected_keys``, a token is erased only if the controller has found its keys unused, and it has no others since.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
@@ -27,7 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenNotEmpty,
     WrongPin,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import token_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
@@ -68,7 +72,7 @@ class _Decision:
     token: Any = field(repr=False)
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Initialize the tokens in the option ``tokens``, and set or change their PINs.
 
     Raises:
@@ -89,6 +93,14 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     rows = []
     diffs = []
     with libraries.locked(choose_lock_directory(state_dir, task.check_mode), [spec.library for spec in specs]):
+        protected = task.params.get("protected_keys")
+        if task.step == protocol.INSPECT.name:
+            inspected = [_inspect(spec, protected or []) for spec in specs]
+            return FlowResult(False, [contents for contents in inspected if contents])
+        if protected is not None:
+            request = task.read_relay(protocol.APPLY) or protocol.ApplyRequest(erasable={})
+            specs = [_limit_erasure(spec, protected, request["erasable"].get(spec.text)) for spec in specs]
+
         decisions = [_decide(spec) for spec in specs]  # 2
         for decision in decisions:
             _refuse_mistaken_secrets(decision)
@@ -140,9 +152,37 @@ def _read_token_spec(item: protocol.TokenItem) -> _TokenSpec:
     )
 
 
-def _decide(spec: _TokenSpec) -> _Decision:
-    """Find the token that ``spec`` names, and decide whether to initialize it, set its user PIN, or leave it as is."""
-    tokens = libraries.list_tokens(libraries.load(spec.library))
+def _inspect(spec: _TokenSpec, protected: Sequence[str]) -> protocol.Contents | None:
+    """Describe the keys that ``reinitialize`` would destroy; return None if it is not set, or the token is new."""
+    if not spec.reinitialize:
+        return None
+    match = _find_initialized(spec, libraries.list_tokens(libraries.load(spec.library)))
+    if match is None:
+        return None
+    facts, token = match
+    pins = [pin for pin in (spec.pins["pin"], spec.pins["old_pin"]) if pin is not None]
+    contents = token_contents.inspect(spec.text, facts, token, pins, protected)
+    # A rejected PIN leaves its session open. If that remains, C_InitToken fails and reports it.
+    calls.close_all_sessions(spec.library, facts.slot_id)
+    return contents
+
+
+def _limit_erasure(spec: _TokenSpec, protected: Sequence[str], unused_ids: Sequence[str] | None) -> _TokenSpec:
+    """Return the item without ``reinitialize``, unless the controller has found its token's keys unused.
+
+    Raises:
+        TokenNotEmpty: The token has received a key since then.
+    """
+    if unused_ids is None:
+        return replace(spec, reinitialize=False, destroy_objects=None)
+    contents = _inspect(spec, protected)
+    if contents and (contents["held"] or not set(contents["key_ids"]).issubset(unused_ids)):
+        raise TokenNotEmpty(f"reinitialize: the token {spec.label!r} has received a key meanwhile; run again")
+    return spec
+
+
+def _find_initialized(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]) -> tuple[TokenFacts, Any] | None:
+    """Return the initialized token that ``spec`` names, or None."""
     matches = []
     for facts, token in tokens:
         if facts.initialized and facts.label == spec.label and spec.serial in (None, facts.serial):
@@ -152,10 +192,17 @@ def _decide(spec: _TokenSpec) -> _Decision:
         raise TokenAmbiguous(
             f"uri: {len(matches)} tokens have the label {spec.label!r}; name one by serial=: {serials}"
         )
-    if not matches:
+    return matches[0] if matches else None
+
+
+def _decide(spec: _TokenSpec) -> _Decision:
+    """Find the token that ``spec`` names, and decide whether to initialize it, set its user PIN, or leave it as is."""
+    tokens = libraries.list_tokens(libraries.load(spec.library))
+    match = _find_initialized(spec, tokens)
+    if match is None:
         return _decide_for_new_token(spec, tokens)
 
-    facts, token = matches[0]
+    facts, token = match
     if spec.reinitialize:
         _require_pin(spec, "so_pin", "to initialise the token again")
         session.refuse_last_try(facts, session.SECURITY_OFFICER)

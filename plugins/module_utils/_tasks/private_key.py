@@ -6,8 +6,8 @@
 1. Validate every option.
 2. Find the existing keys in files (keys_in_files.py, keys_in_age_files.py) and on tokens (keys_on_tokens.py).
 3. Decide what to do with each key (key_plan.py).
-4. Ask the controller about keys that may be destroyed only if their archive is confirmed (key_removal.py). Nothing is
-   changed until it has answered.
+4. Ask the controller about keys that may be destroyed only if their archive is confirmed, or only if no other host
+   uses them (key_removal.py). Nothing is changed until it has answered.
 5. Generate and write each missing key completely or not at all. Tokens come first, since they refuse more often.
 6. Report the keys that then exist.
 
@@ -22,7 +22,7 @@ from dataclasses import replace
 from typing import TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
@@ -95,15 +95,16 @@ def _provision(
         if decision.action not in ("none", "lose"):
             storages.get_storage(decision.spec).check_decision(decision)
 
-    question = None
-    if request.get("locate"):
-        question = _ask_for_locations(decisions, receipts)
-    if question is None:
-        question = _ask_for_confirmation(decisions, task.step)  # 4
+    question = _ask_for_locations(decisions, receipts) if request.get("locate") else None
     if question is not None:
         rows = [key_report.report_unchanged(decision) for decision in decisions]
         return FlowResult(False, rows, relay=question)
+    question = _ask_for_confirmation(decisions, task.step, "unshared" in request)  # 4
+    if question is not None:
+        return FlowResult(False, _report_pending(decisions, request), relay=question)
 
+    if "unshared" in request:
+        decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
     decisions = [_add_permit(decision, request.get("confirmed", {})) for decision in decisions]
     if request.get("announce") and not task.check_mode:
         rows = [key_report.report_predicted(decision).row for decision in decisions]
@@ -171,7 +172,7 @@ def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Rec
 
     Removing a copy at another location changes no note.
     """
-    freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none")]
+    freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none", "leave")]
     destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
     if destroyed_ids:
         receipts, _warnings = _receipts.read_all(state_dir)
@@ -268,18 +269,43 @@ def _build_signing_proofs(specs: Sequence[KeySpec], storages: _KeyStorages, key_
     return proofs
 
 
-def _ask_for_confirmation(decisions: Sequence[PlannedAction], step: str | None) -> protocol.ProvisionReply | None:
-    """Return a request that the controller confirm that the keys to destroy are archived, or None if needless."""
+def _ask_for_confirmation(
+    decisions: Sequence[PlannedAction], step: str | None, checks_users: bool
+) -> protocol.ProvisionReply | None:
+    """Return a request that the controller confirm the destruction of keys, or None if needless.
+
+    Args:
+        checks_users: The controller can find out which other hosts have a key on a token.
+    """
     if step == protocol.CONFIRMED.name:
         return None
     if step is not None:
         raise OptionError("step: is internal and set by the collection only; leave it out")
 
-    unconfirmed = []
+    question = protocol.ProvisionReply()
     for decision in decisions:
-        if decision.removal and decision.removal.needs_archive:
-            unconfirmed.append(_describe_removal(decision.removal))
-    return {"unconfirmed": unconfirmed} if unconfirmed else None
+        removal = decision.removal
+        if removal and removal.needs_archive:
+            question.setdefault("unconfirmed", []).append(_describe_removal(removal))
+        if removal and checks_users and decision.spec.token is not None:
+            question.setdefault("on_tokens", {})[removal.key] = removal.key_id
+    return question or None
+
+
+def _report_pending(decisions: Sequence[PlannedAction], request: protocol.ProvisionRequest) -> list[protocol.Row]:
+    """Return the rows that accompany a request for confirmation. The next call may apply what they announce."""
+    if request.get("announce"):
+        return [key_report.report_predicted(decision).row for decision in decisions]
+    return [key_report.report_unchanged(decision) for decision in decisions]
+
+
+def _spare_if_shared(decision: PlannedAction, unshared: Sequence[str]) -> PlannedAction:
+    """Return the planned action, unless it destroys a key on a token that the controller has not found unshared."""
+    if decision.removal is None or decision.spec.token is None or decision.removal.key_id in unshared:
+        return decision
+    if decision.action == "replace":  # the controller refuses to replace a shared key, so it has seen another one
+        raise KeyExists(f"{decision.spec.key}: another run has changed this key meanwhile; run again")
+    return PlannedAction(decision.spec, decision.existing, "leave")
 
 
 def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemoval:

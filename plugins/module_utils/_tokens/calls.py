@@ -4,6 +4,7 @@
 """Call PKCS#11 functions through ctypes, where python-pkcs11 does not offer them in the required form.
 
 - ``C_InitToken``, which initializes a token.
+- ``C_CloseAllSessions``: python-pkcs11 leaves a session open when a login fails.
 - ``C_Initialize`` with arguments: NSS's softokn expects its parameters in a field that only its own structure has.
 - ``C_CopyObject`` and ``C_SetAttributeValue`` without an object, which shows whether the library implements them.
 """
@@ -16,6 +17,7 @@ from typing import Any
 # Indexes in CK_FUNCTION_LIST (PKCS#11 section 5.2, pkcs11f.h).
 _INITIALIZE = 0
 _INIT_TOKEN = 9
+_CLOSE_ALL_SESSIONS = 14
 _COPY_OBJECT = 21
 _SET_ATTRIBUTE = 25
 
@@ -52,6 +54,11 @@ def init_token(path: str, slot_id: int, security_officer_pin: str, label: str) -
     pin = security_officer_pin.encode()
     padded = label.encode().ljust(32)
     return _call_library_function(path, _INIT_TOKEN, ctypes.c_ulong(slot_id), pin, ctypes.c_ulong(len(pin)), padded)
+
+
+def close_all_sessions(path: str, slot_id: int) -> int:
+    """Close this process's sessions with the token in a slot, and return the PKCS#11 return value, 0 for success."""
+    return _call_library_function(path, _CLOSE_ALL_SESSIONS, ctypes.c_ulong(slot_id))
 
 
 def can_copy_objects(path: str) -> bool:

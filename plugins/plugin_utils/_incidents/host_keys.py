@@ -25,7 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    location_notes,
+    signing_register,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -97,7 +101,8 @@ def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> 
 
 
 def clear_expected_keys(vault: Vault, host: str) -> None:
-    """Empty the vault's list of the archived keys that a host should have, so that none is later reported as lost."""
+    """Empty the vault's lists of the keys that a host should have, so that none is later reported as lost or in use."""
+    token_users.release_all(vault, host)
     expected = location_notes.find_expected(vault, host)
     location_notes.record_changes(vault, host, dict.fromkeys(expected, ""), expected)
 

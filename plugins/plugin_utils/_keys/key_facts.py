@@ -10,6 +10,7 @@ import datetime
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 
 if TYPE_CHECKING:
@@ -120,6 +121,7 @@ class VaultFacts:
         is_successor_banned: The successor is banned, too.
         using_hosts: The other hosts that decrypt with the same key.
         former_hosts: The other hosts that did so, and have replaced it.
+        token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
     """
 
     generated: datetime.datetime | None = None
@@ -128,6 +130,7 @@ class VaultFacts:
     is_successor_banned: bool = False
     using_hosts: tuple[str, ...] = ()
     former_hosts: tuple[str, ...] = ()
+    token_refusal: KeyopsError | None = None
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@
 - A rotation that has started is finished, even if its reason no longer applies.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
+- A key on a token that other hosts use is not replaced, but its certificate is still renewed.
 """
 
 from __future__ import annotations
@@ -114,6 +115,12 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)
+    if vault.token_refusal:
+        can_renew = options.can_certify and not is_revoked
+        if can_renew and any(not reason.futility for reason in certificate_reasons):
+            warning = f"{vault.token_refusal}. Its certificate is renewed instead, as with reuse_key: true"
+            return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
+        return replace(plan, state="shared", problem=vault.token_refusal)
     if host.successor:
         return _plan_successor(plan, options, host, host.successor, vault, criteria)
     if all(reason.futility for reason in plan.reasons):

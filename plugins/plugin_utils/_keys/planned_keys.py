@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
@@ -23,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     key_records,
     known_revocations,
     predecessor_plans,
+    token_removal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
     Criteria,
@@ -139,6 +141,12 @@ def plan_all(
     planned = [_plan(key, records, None, criteria) for key in keys]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
+    to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
+    obstacles = token_removal.find_obstacles(vault, [host], inventory_hosts, to_replace)
+    for index, key in enumerate(planned):
+        if key.key in obstacles:
+            planned[index] = _plan(key.inspected, records, None, criteria, obstacles[key.key].explain_refusal())
+
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
     if vault is None or not candidates:
         return planned
@@ -147,6 +155,13 @@ def plan_all(
         if key.row["key_id"] in sharers:
             planned[index] = _plan(key.inspected, records, sharers[str(key.row["key_id"])], criteria)
     return planned
+
+
+def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
+    """Return whether a key is due or has a successor. A stolen key is exempt, since check mode stores no ban."""
+    if key.row["key_id"] is None or key.row["key_id"] in criteria.compromised:
+        return False
+    return key.plan.state in ("due", "shared", "waiting", "ready") and key.plan.step is not key_plans.NextStep.DISCARD
 
 
 def depends_on_sharing(key: PlannedKey) -> bool:
@@ -189,7 +204,13 @@ def _list_sealed_keys(keys: Sequence[InspectedKey]) -> dict[str, str | None]:
     return sealed_keys
 
 
-def _plan(key: InspectedKey, records: KeyRecords, sharers: Sharers | None, criteria: Criteria) -> PlannedKey:
+def _plan(
+    key: InspectedKey,
+    records: KeyRecords,
+    sharers: Sharers | None,
+    criteria: Criteria,
+    token_refusal: KeyopsError | None = None,
+) -> PlannedKey:
     """Plan one key and its predecessors; ``sharers`` are those that the vault knows."""
     row = key.row
     key_id = row["key_id"] or ""
@@ -199,6 +220,7 @@ def _plan(key: InspectedKey, records: KeyRecords, sharers: Sharers | None, crite
         banned=records.ban_times.get(key_id),
         successor_generated=records.generation_times.get(next_key_id),
         is_successor_banned=next_key_id in records.ban_times,
+        token_refusal=token_refusal,
     )
     sharers = sharers or key.sharers
     if sharers:

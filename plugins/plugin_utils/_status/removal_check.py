@@ -12,7 +12,8 @@ true:
 3. The current agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as
    absent do not count (absences.py).
 
-Signing keys and keys with ``destroy_unarchived`` never come here.
+Signing keys and keys with ``destroy_unarchived`` never come here. Any key on a token must also pass
+_keys/token_removal.py.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@
 """The controller side of host_retirement. The playbook calls it to check, then with ``record``, then with ``finish``.
 
 1. The host's keys are those of keyops_keys with their successors and predecessors, and any file with a key that the
-   vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report.
+   vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report. So do keys
+   on tokens that other hosts use (token_removal.py).
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
    recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
@@ -27,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     ending_keys,
@@ -36,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     unseen_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -56,6 +59,7 @@ class _Plan:
         outliving: By key ID, the reason why a key does not end with one of the hosts.
         unrecoverable: A line for each earlier key that the current agents cannot recover.
         volumes: A line for each LUKS volume that has a disk key.
+        shared: By location, why a key stays on its token.
     """
 
     keys_to_remove: list[retiring_keys.KeyToRemove] = field(default_factory=list)
@@ -64,6 +68,7 @@ class _Plan:
     outliving: dict[str, str] = field(default_factory=dict)
     unrecoverable: list[str] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
+    shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -125,6 +130,7 @@ def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey,
     for host in sorted(set(states).difference(task.hosts)):
         is_in_vault = bool(states[host].state or host_keys.list_proven(task.vault, survey, host))
         is_in_vault = is_in_vault or bool(key_notes.read_certificates(task.vault, (), host))  # it only had copies
+        is_in_vault = is_in_vault or bool(token_users.read_recorded(task.vault, [host])[host])
         host_keys.require_known_host(host, task.hosts, is_in_vault, "host")
 
 
@@ -142,6 +148,9 @@ def _plan_host(
     keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
+    locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
+    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations)
+    keys_to_remove = [item for item in keys_to_remove if item.key.path not in shared]
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
     if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
@@ -153,6 +162,7 @@ def _plan_host(
     key_notes.add_certificates(task.vault, search.list_certificates(host, keys.ending))
 
     plan.keys_to_remove += keys_to_remove
+    plan.shared.update(shared)
     plan.ending.update(keys.ending)
     plan.outliving.update(keys.outliving)
     for key_id in keys.ending:
@@ -172,9 +182,10 @@ def _format_report(
     outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
     removed = {item.key for item in plan.keys_to_remove}
     removed_paths = [item.key.path for item in plan.keys_to_remove]
-    remaining_paths = [key.path for key in search.keys if key not in removed]
+    remaining_paths = [key.path for key in search.keys if key not in removed and key.path not in plan.shared]
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
+        ("Not removed, because other hosts use them", [shared.explain_leaving() for shared in plan.shared.values()]),
         ("Other keys, which stay on the host", remaining_paths),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode),

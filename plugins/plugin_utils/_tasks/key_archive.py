@@ -73,6 +73,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     refusal_records,
     stored_shares,
+    token_users,
     vault_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
@@ -251,6 +252,8 @@ def _record_locations(
     """Record in the vault that the archived keys are expected at their locations on this host; return warnings."""
     located = [decision for decision in decisions if _is_expected_at_location(decision)]
     key_ids_by_location = {new_archives.get_location(decision.row): decision.key_id for decision in located}
+
+    token_users.record(task.vault, task.host, key_ids_by_location)
 
     # A key that this run has sealed or revised has a record that names this host.
     unchanged_ids = [decision.key_id for decision in located if decision.state == "archived"]

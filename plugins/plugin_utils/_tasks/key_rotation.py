@@ -9,6 +9,8 @@ successor is activated only if its archive is confirmed. Write: the host switche
 and the vault notes the new location of each archived key. The next run writes an event that a killed run has omitted.
 
 With ``state: announced``, the services use the new keys, so the old signing keys are destroyed.
+
+A key on a token that another host uses is neither replaced nor destroyed (token_removal.py).
 """
 
 from __future__ import annotations
@@ -31,10 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     host_claims,
     lost_keys,
     records,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_rows import (
     CheckedRow,
@@ -101,6 +104,7 @@ def _switch(
     with task.log.refusals_recorded("rotate", [get_next_key_id(row) for row in ready]):
         revisions = _read_revisions(task, key_ids)
         bans.require_not_banned(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
+        _require_unshared(task, ready)
         if task.vault and not task.check_mode:
             _store_certificates(task, ready)
         confirmed = _confirm_archives(task, [row for row in ready if row["needs_archive"]], revisions)
@@ -117,10 +121,27 @@ def _switch(
     if task.vault and changed:
         task.log.write("rotate", "success", _list_replacements(task, changed, revisions))
         key_notes.add_replacements(task.vault, task.host, _select_irreversible(task, changed, revisions))
+        _record_token_keys(task, changed)
         location_warnings = _record_locations(task, changed)
         _show_recipients(task, changed, revisions)
         result["warnings"] = [*switch_reply.warnings, *location_warnings]
     return result
+
+
+def _require_unshared(task: ControllerTask[protocol.Options], rows: Iterable[CheckedRow]) -> None:
+    """Raise RotationRefused if a switch would relabel or destroy a key on a token that another host may use."""
+    keys = {row["key"]: row["key_id"] for row in rows if row["key_id"]}
+    for obstacle in token_removal.find_obstacles(task.vault, [task.host], task.hosts, keys).values():
+        raise obstacle.explain_refusal()
+
+
+def _record_token_keys(task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row]) -> None:
+    """Note the new keys on tokens. Of the old keys, the location notes have those that are archived."""
+    keys = {}
+    for row in rows:
+        new_key_id, _old_key_id = get_key_ids(row)
+        keys[row["key"]] = new_key_id
+    token_users.record(task.vault, task.host, keys)
 
 
 def _show_recipients(
@@ -175,11 +196,13 @@ def _finish_rotations(
                 replaced.append((old, row["key"]))
     revisions = _read_revisions(task, [old["key_id"] for old, _location in replaced])
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
+    signing_keys = {old["key"]: old["key_id"] for old, _location in replaced if only_signs(old, archived)}
+    obstacles = token_removal.find_obstacles(task.vault, [task.host], task.hosts, signing_keys)
 
     diff = []
     destructions = []
     for old, location in replaced:
-        if only_signs(old, archived) and old["replaced"]:
+        if only_signs(old, archived) and old["replaced"] and old["key"] not in obstacles:
             diff.append(_build_diff(old["key"], old["key_id"], None))
             destructions.append((old["key_id"], f"destroyed: {location}"))
 
@@ -192,7 +215,10 @@ def _finish_rotations(
     if task.vault and destructions:  # the event is written before the keys are destroyed
         event_keys = host_claims.list_event_keys(task.vault, task.host, destructions, revisions)
         task.log.write("rotate", "success", event_keys)
-    final_reply = task.call(protocol.ANNOUNCED, protocol.AnnouncedRequest(recorded=sorted(archived)))
+    request = protocol.AnnouncedRequest(recorded=sorted(archived))
+    if obstacles:
+        request["shared"] = [obstacle.key_id for obstacle in obstacles.values()]
+    final_reply = task.call(protocol.ANNOUNCED, request)
     results = rotation_rows.check_result_rows(task.params["keys"], final_reply)
     return {**final_reply.raw, "results": results, "diff": diff}
 

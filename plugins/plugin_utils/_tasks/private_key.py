@@ -8,7 +8,9 @@
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
-   destroyed, in one more call, only if the current agents can recover them (removal_check.py).
+   destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
+   only if no other host uses them (token_removal.py). A host gives up its keys with ``state: absent`` before that
+   check, so that of several hosts that do so at once, the last finds no other user.
 4. Add the signing keys to the signing register, on every run, since an earlier run may have been killed. Each key
    proves that it signs, so that no host can register another host's key. Then search the vault for an archive of the
    same key, and raise an alarm if there is one. Registering and archiving both write first and check second.
@@ -26,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ba
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
@@ -41,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
     signing_register,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import require_not_archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import (
@@ -48,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
     SigningKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
@@ -81,6 +85,8 @@ def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] 
         reply, expected = _change_keys(task, expected)  # 2, 3
 
     result = dict(reply.raw)
+    if writes_vault:
+        token_users.record(task.vault, task.host, _list_held_keys(task, reply.results))
     if task.vault is not None:
         _check_signing_keys(task, reply)  # 4
     if writes_vault:
@@ -98,6 +104,21 @@ def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] 
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
     return result
+
+
+def _list_held_keys(task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row]) -> dict[str, str]:
+    """Return the ID of the key that the host now has at each of the task's locations; "" if it has given one up."""
+    locations = {item["key"] for item in task.params["keys"]}
+    keys = {}
+    with explain_malformed_reply("its keys"):
+        for row in rows:
+            if row["key"] not in locations:
+                continue
+            if row["state"] == "absent":
+                keys[row["key"]] = ""
+            elif row["key_id"]:
+                keys[row["key"]] = check_digest(row["key_id"])
+    return keys
 
 
 def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
@@ -187,6 +208,8 @@ def _call_host(
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
+    if any(reference.is_token(item["key"]) for item in task.params["keys"]):
+        relay = {**relay, "unshared": []}
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
     reply = task.call(protocol.PROVISION, request)
     if "unlocated" in _get_relay(reply):
@@ -200,22 +223,61 @@ def _call_host(
 def _confirm_removals(
     task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.ExpectedKeys
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
-    """If the host asks before destroying keys, check that the archive can recover them, and let the host continue.
+    """If the host asks before destroying keys, check that they are unshared and recoverable, and let it continue.
 
     Returns:
         The host's last reply, and ``expected`` (the archived keys that should be on the host), extended by the missing
         keys that the host itself has recorded as archived.
     """
     unconfirmed = _read_unconfirmed(reply)
-    if unconfirmed:
+    on_tokens = _read_token_removals(task, reply)
+    if unconfirmed or on_tokens:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
+        left = _find_keys_to_leave(task, on_tokens)
+        unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         expected = _release_identities(task, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
+        if task.vault is not None:
+            request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
         reply = task.call(protocol.CONFIRMED, request)
+        warnings = [obstacle.explain_leaving() for obstacle in left.values()]
+        reply = replace(reply, raw=add_warnings(reply.raw, warnings))
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+
+
+def _read_token_removals(task: ControllerTask[protocol.Options], reply: _Reply) -> dict[str, str]:
+    """Return, by location, the IDs of the keys on tokens that the host will destroy only if they are unshared."""
+    key_ids = _get_relay(reply).get("on_tokens", {})
+    locations = {item["key"] for item in task.params["keys"]}
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(key_ids, dict) or not locations.issuperset(key_ids):
+            raise FormatError("a key is not one of the task")
+        return {location: check_digest(key_id) for location, key_id in key_ids.items()}
+
+
+def _find_keys_to_leave(
+    task: ControllerTask[protocol.Options], on_tokens: Mapping[str, str]
+) -> dict[str, token_removal.Obstacle]:
+    """Give up the keys on tokens that are to be removed, and return those that other hosts use, by location.
+
+    Raises:
+        RotationRefused: Such a key is to be replaced.
+        VaultRolledBack, VaultMoved: The vault cannot name the users.
+    """
+    absent = {item["key"] for item in task.params["keys"] if item["state"] == "absent"}
+    if not task.check_mode:
+        token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""))
+
+    obstacles = token_removal.find_obstacles(task.vault, [task.host], task.hosts, on_tokens)
+    for location, obstacle in obstacles.items():
+        if obstacle.stale:
+            raise obstacle.stale
+        if location not in absent:
+            raise obstacle.explain_refusal()
+    return obstacles
 
 
 def _release_identities(

@@ -38,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     add_warnings,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     declared_disks,
     slot_notes,
@@ -253,6 +253,9 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     planned = [state.planned[key] for key in keys]
     if not state.criteria.compromised:
         key_rotation_info.require_vault(task, [key.row for key in planned])
+    if not task.check_mode:
+        found = {key.key: key.row["key_id"] for key in planned if key.row["key_id"]}
+        token_users.record(task.vault, task.host, found)
     state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})

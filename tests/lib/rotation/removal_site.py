@@ -245,7 +245,7 @@ class Site:
         stages = STAGES[: STAGES.index(until) + 1]
         groups = self.firm.groups()
         waived = [item["key"] for item in self.keys if item.get("destroy_unarchived")]
-        options.update(host="mail1", reason="replaced", recovery_groups=groups, expendable=waived)
+        options.update(host=self.host.name, reason="replaced", recovery_groups=groups, expendable=waived)
         if not is_gone:
             options["found"] = self.search()
         result = self.host.run("host_retirement", **options)

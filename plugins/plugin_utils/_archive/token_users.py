@@ -1,0 +1,165 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record and find the hosts that have a key on a token, whether or not it is certified or archived (docs/formats.md).
+
+Each host has a journal of its key locations on tokens, and each key has notes that name the hosts to ask.
+
+- A host is named in a key's notes before its journal has the key, so no reader misses it.
+- Where a journal lacks a location, the other notes about that host count: earlier releases wrote only those.
+- A successor has no user until it is activated, since every host of a shared token sees it.
+- These are unverified claims. A false one keeps a key on a token, until that key is banned or the host is retired.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    key_holders,
+    location_notes,
+    records,
+    signing_register,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_USER_FORMAT = "keyops-token-user/1"
+
+#: Key IDs by key location. An empty ID means that the host has given the location up.
+KeyIdsByLocation = dict[str, str]
+
+
+def record(vault: Vault | None, host: str, keys: Mapping[str, str]) -> None:
+    """Note which key a host has at each of these locations that is on a token. Only changes are written."""
+    changes = {location: key_id for location, key_id in keys.items() if _is_tracked(location)}
+    if vault is None or isinstance(vault, EmptyVault) or not changes:
+        return
+
+    def revise(table: journal.Table) -> journal.Entries:
+        known = _parse_table(table)
+        new_ids = {key_id for key_id in changes.values() if key_id}.difference(known.values())
+        _add_user(vault, host, new_ids)
+        return {location: {"key_id": key_id} for location, key_id in (known | changes).items()}
+
+    journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
+
+
+def release_all(vault: Vault, host: str) -> None:
+    """Note that a host has none of its keys any longer, so that they do not count if its name is used again."""
+    record(vault, host, dict.fromkeys(read_recorded(vault, [host])[host], ""))
+
+
+def read_recorded(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
+    """Return the journal of each host."""
+    hosts_by_digest = {notes.hash_host(host): host for host in hosts}
+    tables = journal.read(vault, paths.token_keys, hosts_by_digest)
+    return {hosts_by_digest[digest]: _parse_table(table) for digest, table in tables.items()}
+
+
+def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str]) -> dict[str, set[str]]:
+    """Return, by key ID, the hosts in service that are known to have the key on a token.
+
+    A host that the inventory lacks counts until it is retired, because it may belong to another inventory.
+    """
+    registered = _read_registered(vault, key_ids)
+    certified = {(note.key_id, note.host) for note in key_notes.read_certificates(vault, key_ids) if note.host}
+    candidates = _list_holders(vault, key_ids, inventory_hosts)
+    candidates.update(registered)
+    candidates.update(host for _key_id, host in certified)
+    for hosts in _read_users(vault, key_ids).values():
+        candidates.update(hosts)
+
+    states = host_states.read_all(vault, candidates)
+    in_service = [host for host, state in states.items() if not state.is_out_of_service]
+    recorded = read_recorded(vault, in_service)
+    expected = location_notes.find_expected_by_host(vault, in_service) if in_service else {}
+    observed = observed_keys.read_all(vault, in_service)
+    replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
+    signing_ids = {key_id for keys in registered.values() for key_id in keys.values()}
+
+    users: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
+    for host in in_service:
+        held = _list_unrecorded(expected.get(host, {}), recorded[host])
+        held.update(recorded[host].values())
+
+        # No later note withdraws these, so they do not count after a rotation or a rebuild.
+        earlier = _list_unrecorded(registered.get(host, {}), recorded[host])
+        earlier |= _list_unrecorded(_list_certified(observed[host]), recorded[host])
+        if not recorded[host] and not observed[host]:  # its locations are unknown, but a signing key stays on its token
+            earlier.update(key_id for key_id in signing_ids if (key_id, host) in certified)
+        if states[host].state != host_states.REBUILT:
+            held.update(key_id for key_id in earlier if (key_id, host) not in replaced)
+
+        for key_id in held.intersection(users):
+            users[key_id].add(host)
+    return users
+
+
+def _is_tracked(location: str) -> bool:
+    """Return whether a key location is on a token, and is not that of a successor."""
+    if not reference.is_token(location):
+        return False
+    attributes = location.partition("?")[0].partition(":")[2].split(";")
+    suffix = rotation_files.build_successor_name("")
+    return not any(attribute.startswith("object=") and attribute.endswith(suffix) for attribute in attributes)
+
+
+def _list_unrecorded(keys: Mapping[str, str], recorded: Collection[str]) -> set[str]:
+    """Return the IDs of those keys on tokens whose locations are not in a host's journal."""
+    return {key_id for location, key_id in keys.items() if _is_tracked(location) and location not in recorded}
+
+
+def _list_certified(observed: observed_keys.ObservedKeys) -> KeyIdsByLocation:
+    return {location: key.certificate.key_id for location, key in observed.items() if key.certificate}
+
+
+def _read_registered(vault: Vault, key_ids: Collection[str]) -> dict[str, KeyIdsByLocation]:
+    """Return, by host, those of the keys that it has registered as signing keys on a token."""
+    registered: dict[str, KeyIdsByLocation] = {}
+    for key_id, host in signing_register.read_hosts(vault, key_ids).items():
+        location = signing_register.find_location(vault, key_id)
+        if reference.is_token(location):
+            registered.setdefault(host, {})[location] = key_id
+    return registered
+
+
+def _list_holders(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str]) -> set[str]:
+    """Return the hosts whose location notes may name one of the keys."""
+    archived = {key_id: revisions for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
+    if not archived:
+        return set()
+    holders = key_holders.find_candidates(vault, archived, inventory_hosts)
+    for revisions in archived.values():
+        holders.update(revision.host for revision in revisions)
+    return holders
+
+
+def _read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:
+    """Return, by key ID, the hosts that have ever recorded the key."""
+    users = {}
+    for key_id, contents in numbered.read(vault, paths.token_user, key_ids).items():
+        loaded = [notes.load(content, _USER_FORMAT, ("host",)) for content in contents]
+        users[key_id] = {note["host"] for note in loaded if note}
+    return users
+
+
+def _add_user(vault: Vault, host: str, key_ids: Collection[str]) -> None:
+    content = notes.dump(_USER_FORMAT, host=host)
+    unnoted = [key_id for key_id, hosts in _read_users(vault, key_ids).items() if host not in hosts]
+    numbered.add(vault, paths.token_user, dict.fromkeys(unnoted, lambda _number: content))
+
+
+def _parse_table(table: journal.Table) -> KeyIdsByLocation:
+    keys = {}
+    for location, members in table.entries.items():
+        if isinstance(members.get("key_id"), str):
+            keys[location] = members["key_id"]
+    return keys

@@ -1,0 +1,126 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide whether a host may destroy or relabel a key on a token. This part of the removal check has no waiver.
+
+Hosts may share a token, and neither its URI nor its serial number proves that they do not. So a key that is not banned
+stays as it is if:
+
+1. The vault is known to be rolled back or migrated, and so may lack a user.
+2. Another host in service is known to have the key on any token (token_users.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyopsError,
+    RotationRefused,
+    StateError,
+    VaultMoved,
+    VaultRolledBack,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_MAX_NAMED_HOSTS = 10
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    """Why a key on a token must stay as it is.
+
+    Attributes:
+        users: The other hosts that have the key, sorted.
+        unlisted: Those of them that the inventory lacks.
+        stale: Why the vault cannot name the users, which are then empty.
+    """
+
+    location: str
+    key_id: str
+    users: tuple[str, ...] = ()
+    unlisted: tuple[str, ...] = ()
+    stale: KeyopsError | None = None
+
+    def explain_refusal(self) -> RotationRefused:
+        """Return the error for a task that would replace the key."""
+        if self.stale:
+            return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
+        return RotationRefused(
+            f"{self._name_key()} is not replaced, because {self._describe_users()}. Declare a new key with another "
+            "label on each host, and then set state: absent for this one wherever it is no longer needed"
+            f"{self._offer_retirement()}"
+        )
+
+    def explain_leaving(self) -> str:
+        """Return the warning for a task that would remove the key."""
+        return (
+            f"{self._name_key()} stays on the token, because {self._describe_users()}. It is destroyed when its last "
+            "user is retired or sets state: absent. If this host has a separate token, delete that copy with the "
+            f"token's own tools{self._offer_retirement()}"
+        )
+
+    def _describe_users(self) -> str:
+        return f"it is also in use on {format_hosts(self.users)}"
+
+    def _name_key(self) -> str:
+        return f"{escape_controls(self.location)}: the key {self.key_id[:16]}..."
+
+    def _offer_retirement(self) -> str:
+        if not self.unlisted:
+            return ""
+        host = self.unlisted[0]
+        remedy = offer("retire that name with -e keyops_host_is_gone=true", "retire_if_gone", host=host)
+        return (
+            f". The inventory lacks {escape_controls(host)}: if that is a former name or a host that no longer exists, "
+            f"run provision on the remaining hosts, and then {remedy}"
+        )
+
+
+def find_obstacles(
+    vault: Vault | None, leaving: Collection[str], inventory_hosts: Collection[str], keys: Mapping[str, str]
+) -> dict[str, Obstacle]:
+    """Return, by location, the obstacle for each of these keys that may be neither destroyed nor relabelled.
+
+    Args:
+        leaving: The hosts that give the keys up.
+        keys: The key IDs by location. Key files are ignored.
+    """
+    on_tokens = {location: key_id for location, key_id in keys.items() if reference.is_token(location)}
+    if vault is None or not on_tokens:
+        return {}
+    banned = bans.find(vault, on_tokens.values())
+    guarded = {location: key_id for location, key_id in on_tokens.items() if key_id not in banned}
+    if not guarded:
+        return {}
+
+    try:  # 1
+        event_log.require_not_migrated(vault)
+        known_heads.require_current(vault)
+    except (StateError, VaultMoved, VaultRolledBack) as error:
+        return {location: Obstacle(location, key_id, stale=error) for location, key_id in guarded.items()}
+
+    users = token_users.find(vault, set(guarded.values()), inventory_hosts)  # 2
+    obstacles = {}
+    for location, key_id in guarded.items():
+        others = users[key_id].difference(leaving)
+        if others:
+            unlisted = others.difference(inventory_hosts)
+            obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))
+    return obstacles
+
+
+def format_hosts(hosts: Collection[str]) -> str:
+    """Return the names of hosts as a list of limited length."""
+    text = escape_controls(", ".join(sorted(hosts)[:_MAX_NAMED_HOSTS]))
+    if len(hosts) > _MAX_NAMED_HOSTS:
+        text += f" and {len(hosts) - _MAX_NAMED_HOSTS} more"
+    return text

@@ -1,0 +1,91 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of hsm_token. With ``protected_keys``, it decides which tokens ``reinitialize`` may erase.
+
+1. The host lists the keys of these tokens.
+2. A token is kept, with a warning, if it holds a protected key, or one that any host is known to have on a token.
+3. No key is erased on the word of a vault that is known to be rolled back or migrated.
+4. The host erases the other tokens, unless they have received a key since.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    add_warnings,
+    explain_malformed_reply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.token_removal import format_hosts
+
+_Task = ControllerTask[protocol.Options]
+
+
+def run(task: _Task) -> TaskResult:
+    """Initialize tokens and set their PINs."""
+    if not is_guarded(task.params):
+        return dict(task.call(protocol.APPLY, None).raw)
+
+    erasable = {}
+    warnings = []
+    for contents in task.call(protocol.INSPECT, None).results:  # 1
+        reason = _find_reason_to_keep(task, contents)  # 2
+        if reason:
+            warnings.append(_explain_keeping(contents, reason))
+            continue
+        _require_current_vault(task, contents)  # 3
+        erasable[contents["uri"]] = contents["key_ids"]
+
+    reply = task.call(protocol.APPLY, protocol.ApplyRequest(erasable=erasable))  # 4
+    return add_warnings(reply.raw, warnings)
+
+
+def is_guarded(params: protocol.Options) -> bool:
+    """Return whether the task would erase a token, and must first find out whether it is in use."""
+    return params["protected_keys"] is not None and any(item["reinitialize"] for item in params["tokens"])
+
+
+def _find_reason_to_keep(task: _Task, contents: protocol.Contents) -> str | None:
+    """Return why a token must not be erased, or None."""
+    if contents["held"]:
+        return f"it holds the declared key {contents['held'][0]}"
+    if task.vault is None:
+        return None
+
+    with explain_malformed_reply("the keys of a token"):
+        key_ids = [check_digest(key_id) for key_id in contents["key_ids"]]
+    for key_id, hosts in token_users.find(task.vault, key_ids, task.hosts).items():
+        if hosts:
+            return f"its key {key_id[:16]}... is in use on {format_hosts(hosts)}"
+
+    if not contents["is_complete"]:  # some tokens list no key without a login
+        recorded = token_users.read_recorded(task.vault, [task.host])[task.host]
+        for location in contents["declared"]:
+            if recorded.get(location):
+                return f"it cannot be listed without its user PIN, and has held the declared key {location}"
+    return None
+
+
+def _require_current_vault(task: _Task, contents: protocol.Contents) -> None:
+    """Raise VaultRolledBack or VaultMoved if a token may hold keys, and the vault may lack their users."""
+    if task.vault is None or (contents["is_complete"] and not contents["key_ids"]):
+        return
+    # Imported here: few runs erase a token, and it would add about 100 ms to each.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+
+    stale = removal_check.find_stale_vault_error(task.vault)
+    if stale:
+        raise type(stale)(f"{escape_controls(contents['uri'])} is not erased, since its keys may be in use: {stale}")
+
+
+def _explain_keeping(contents: protocol.Contents, reason: str) -> str:
+    return escape_controls(
+        f"{contents['uri']} is not erased, because {reason}. Remove reinitialize and destroy_objects from its item. To "
+        "erase it despite its keys, run the module hsm_token in a task of your own, without protected_keys"
+    )
