@@ -19,6 +19,7 @@
   vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
+    __keyops_retires_play_hosts: true
     # The second list adds the certificates that follow from the issuer.
     __keyops_declared: "{{ keyops_keys | default([]) + keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
   tasks:

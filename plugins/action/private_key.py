@@ -6,11 +6,17 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key import run
+
+#: The playbook retire_host sets this variable: all hosts of its play give up their keys.
+_RETIRES_PLAY_HOSTS = "__keyops_retires_play_hosts"
 
 
 class ActionModule(LifecycleAction):
@@ -21,6 +27,9 @@ class ActionModule(LifecycleAction):
         destroys=(guards.DECRYPTION_KEY, guards.SIGNING_KEY, guards.WAIVED_KEY),
         policy=(guards.KEY, guards.WAIVER, guards.LATER_ARCHIVE),
     )
-    process = staticmethod(run)
     vault_guard = VaultGuard
     may_make_vault = True
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        retiring = self._variables["ansible_play_hosts"] if self._variables.get(_RETIRES_PLAY_HOSTS) else ()
+        return run(task, retiring=retiring)

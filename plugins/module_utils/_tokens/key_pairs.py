@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import REMOVED, UNFINISHED, TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
-    from pkcs11 import Attribute, KeyType, ObjectClass, PKCS11Error
+    from pkcs11 import Attribute, KeyType, ObjectClass, ObjectHandleInvalid, PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
 _MONTGOMERY_KEY_PAIR_GEN = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
@@ -340,7 +340,18 @@ def destroy_object(item: TokenObject) -> None:
     try:
         item.handle.destroy()
     except PKCS11Error as error:
+        if isinstance(error, ObjectHandleInvalid) and _is_gone(item):
+            return  # another host that shares the token has just destroyed it
         raise TokenError(f"destroying the key {item.label!r}: the token returned {get_error_name(error)}") from error
+
+
+def _is_gone(item: TokenObject) -> bool:
+    """Return whether the token confirms that it has no object of this kind and ID."""
+    try:
+        remaining = objects.list_names(item.handle.session, item.kind)
+    except PKCS11Error:
+        return False
+    return all(other.object_id != item.object_id for other in remaining)
 
 
 def mark_removed(item: TokenObject) -> None:

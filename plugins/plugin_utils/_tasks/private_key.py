@@ -20,7 +20,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -58,11 +58,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 
 
-def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] | None = None) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options],
+    unarchivable: Mapping[str, str] | None = None,
+    retiring: Collection[str] = (),
+) -> TaskResult:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault.
 
     Args:
         unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
+        retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
     """
     for item in task.params["keys"]:
         age_items.check(item)
@@ -82,7 +87,7 @@ def run(task: ControllerTask[protocol.Options], unarchivable: Mapping[str, str] 
     expected = _release_identities(task, waived, expected)
     with task.log.refusals_recorded("provision", []):
         _refuse_unarchivable(task, expected, unarchivable or {})
-        reply, expected = _change_keys(task, expected)  # 2, 3
+        reply, expected = _change_keys(task, expected, retiring)  # 2, 3
 
     result = dict(reply.raw)
     if writes_vault:
@@ -167,7 +172,7 @@ def _refuse_unarchivable(
 
 
 def _change_keys(
-    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys
+    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, retiring: Collection[str]
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """Enforce the policy, and have the host generate, keep, replace or remove its keys.
 
@@ -176,7 +181,7 @@ def _change_keys(
     """
     if task.policy is None:
         reply, expected = _call_host(task, expected, {})
-        return _confirm_removals(task, reply, expected)
+        return _confirm_removals(task, reply, expected, retiring)
     # Not at the top: loading the policy code costs about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
@@ -190,7 +195,7 @@ def _change_keys(
     else:
         reply, expected = _call_host(task, expected, {})
 
-    reply, expected = _confirm_removals(task, reply, expected)
+    reply, expected = _confirm_removals(task, reply, expected, retiring)
     warnings = [*warnings, *policy_enforcement.warn_about_existing_modes(task.policy, items, reply)]
     return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
 
@@ -221,7 +226,7 @@ def _call_host(
 
 
 def _confirm_removals(
-    task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.ExpectedKeys
+    task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.ExpectedKeys, retiring: Collection[str]
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """If the host asks before destroying keys, check that they are unshared and recoverable, and let it continue.
 
@@ -235,7 +240,7 @@ def _confirm_removals(
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
-        left = _find_keys_to_leave(task, on_tokens)
+        left = _find_keys_to_leave(task, on_tokens, retiring)
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         expected = _release_identities(task, [removal.key for removal in unconfirmed], expected)
@@ -259,7 +264,7 @@ def _read_token_removals(task: ControllerTask[protocol.Options], reply: _Reply) 
 
 
 def _find_keys_to_leave(
-    task: ControllerTask[protocol.Options], on_tokens: Mapping[str, str]
+    task: ControllerTask[protocol.Options], on_tokens: Mapping[str, str], retiring: Collection[str]
 ) -> dict[str, token_removal.Obstacle]:
     """Give up the keys on tokens that are to be removed, and return those that other hosts use, by location.
 
@@ -271,7 +276,7 @@ def _find_keys_to_leave(
     if not task.check_mode:
         token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""))
 
-    obstacles = token_removal.find_obstacles(task.vault, [task.host], task.hosts, on_tokens)
+    obstacles = token_removal.find_obstacles(task.vault, [task.host, *retiring], task.hosts, on_tokens)
     for location, obstacle in obstacles.items():
         if obstacle.stale:
             raise obstacle.stale

@@ -7,7 +7,9 @@
 from __future__ import annotations
 
 import copy
+import json
 import shutil
+import sys
 from contextlib import closing
 from dataclasses import replace
 
@@ -26,6 +28,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 
 SHARED = "it is also in use on mail2"
+#: Has another process destroy the objects that this one has listed, and then destroys them too.
+DESTROY_TWICE = """
+import json, subprocess, sys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects, session
+asked = json.load(sys.stdin)
+facts, token = library.find(library.load(asked["library"]), {"token": "ops"})
+tool = ["pkcs11-tool", "--module", asked["library"], "--token-label", "ops", "--login", "--pin", asked["pin"]]
+with session.opened(token, asked["pin"], writable=True) as opened:
+    listed = objects.survey(opened)
+    for kind in ("privkey", "pubkey"):
+        subprocess.run([*tool, "--delete-object", "--type", kind, "--label", "www"], check=True, capture_output=True)
+    for item in listed:
+        key_pairs.destroy_object(item)
+print(json.dumps({"destroyed": len(listed)}))
+"""
 
 
 @pytest.fixture
@@ -334,3 +351,34 @@ def test_users_of_an_archived_key_are_known_from_earlier_releases(first):
     _second, key_id = share(first, "key_agreement")
     forget_users(first)
     assert find_users(first, key_id) == {"mail1", "mail2"}
+
+
+@pytest.mark.system
+def test_key_that_another_host_has_just_destroyed_counts_as_destroyed(first):
+    first.declare("www", "signature")
+    key_id = first.generate()
+    store = first.token.store
+    assert store.python(DESTROY_TWICE, library=store.library, pin=first.token.pin) == {"destroyed": 2}
+    assert not first.has(key_id)
+
+
+@pytest.mark.full
+def test_playbook_retires_all_users_at_once(first, monkeypatch):
+    second, key_id = share(first)
+    monkeypatch.setenv("SOFTHSM2_CONF", first.token.store.environment["SOFTHSM2_CONF"])
+    hosts = {}
+    for site in (first, second):
+        state_dir = str(site.host.folder / "state")
+        hosts[site.host.name] = {"keyops_state_dir": state_dir, "keyops_audit_paths": [str(site.key_dir)]}
+    variables = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "keyops_vault": {"path": str(first.firm.path)},
+        "keyops_keys": first.keys,
+    }
+    inventory = first.directory / "both.json"
+    inventory.write_text(json.dumps({"all": {"hosts": hosts, "vars": variables}}))
+    arguments = "-f 1 -e keyops_host=mail1,mail2 -e keyops_reason=old"
+    status, output = first.play(f"ansible-playbook -i {inventory} keyops.lifecycle.retire_host {arguments}")
+    assert status == 0 and "stays on the token" not in output, output
+    assert not first.has(key_id)
