@@ -20,7 +20,7 @@ class ActionModule(LifecycleAction):
     """Initialise PKCS#11 tokens and set their PINs."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(guards.TOKEN_CONTENT,), policy=())
+    declared_guards = guards.Guards(destroys=(guards.TOKEN_IN_USE, guards.TOKEN_CONTENT), policy=())
     process = staticmethod(run)
     vault_guard = VaultGuard
     only_reads_vault = True

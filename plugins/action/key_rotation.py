@@ -17,7 +17,7 @@ class ActionModule(LifecycleAction):
     """Replace keys with their successors."""
 
     argument_spec = ARGUMENT_SPEC
-    declared_guards = guards.Guards(destroys=(guards.SIGNING_KEY,), policy=(guards.CERTIFICATE,))
+    declared_guards = guards.Guards(destroys=(guards.TOKEN_KEY, guards.SIGNING_KEY), policy=(guards.CERTIFICATE,))
     process = staticmethod(run)
     vault_guard = VaultGuard
     presumes_vault = True

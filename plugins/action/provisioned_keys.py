@@ -23,7 +23,7 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(
-        destroys=(guards.DECRYPTION_KEY, guards.KEYSLOT, guards.SIGNING_KEY, guards.WAIVED_KEY),
+        destroys=(guards.DECRYPTION_KEY, guards.KEYSLOT, guards.TOKEN_KEY, guards.SIGNING_KEY, guards.WAIVED_KEY),
         policy=(
             guards.KEY,
             guards.WAIVER,

@@ -68,6 +68,8 @@ class Guards:
 
 DECRYPTION_KEY = GuardedLoss("a key that may have encrypted data")
 KEYSLOT = GuardedLoss("the keyslot of an earlier disk key")
+TOKEN_KEY = GuardedLoss("a key on a token, which other hosts may use")
+TOKEN_IN_USE = GuardedLoss("a token's keys, if the task has the option protected_keys")
 DEPOSIT = GuardedLoss("an earlier deposit")
 ARCHIVE = GuardedLoss("an archived key, or shares of it")
 REPLACED_SHARES = GuardedLoss("shares that a change of agents has replaced")
@@ -77,11 +79,11 @@ HOST = GuardedLoss("a host's certificates and receipts")
 KEY_IN_SERVICE = GuardedLoss("the use of a key, by a ban")
 
 SIGNING_KEY = UnguardedLoss(
-    "a key that has only signed", "No vault has a copy, and a stale vault must not stop a renewal."
+    "a key file that has only signed", "No vault has a copy, and a stale vault must not stop a renewal."
 )
-WAIVED_KEY = UnguardedLoss("a key without an archive", "Its item accepts the loss, whatever the vault holds.")
+WAIVED_KEY = UnguardedLoss("a key file without an archive", "Its item accepts the loss, whatever the vault holds.")
 EXPORTED_FILE = UnguardedLoss("an earlier exported file", "Only the option force overwrites it.")
-TOKEN_CONTENT = UnguardedLoss("a token's objects", "Only the token's serial number in destroy_objects erases them.")
+TOKEN_CONTENT = UnguardedLoss("a token's objects, otherwise", "Only its serial number in destroy_objects erases them.")
 COPIED_ARCHIVE = UnguardedLoss("an archive in the new vault", "The source vault has already destroyed it.")
 
 # --- what a policy restricts -------------------------------------------------------------------------------------

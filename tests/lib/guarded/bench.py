@@ -12,14 +12,17 @@ import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from unittest import mock
 
 from agents import lost_quorum
+from hsm import token_scene
 from issuers import authorities
 from luks import luks_images
 from plays import story
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -63,6 +66,7 @@ class Bench:
         self.certificate = self.host.folder / "mail.pem"
         self.volume = self.host.folder / "data.img"
         self.vault_path = self.firm.path
+        self.token: token_scene.Host | None = None
 
     @property
     def issuer(self) -> dict:
@@ -92,7 +96,20 @@ class Bench:
         own = {"inventory_hostname": "mail1", "groups": {"all": ["mail1"]}, **(variables or {})}
         site = runs.Site(self.directory / "inventory.yml", {}, {"mail1": own})
         task_variables = Variables({**own, "hostvars": _HostVariables(site.hosts)})
-        return modules.run(modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None))
+        call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None)
+        if self.token is None:
+            return modules.run(call)
+        with mock.patch.object(_module, "run_flow", functools.partial(self._run_with_token, _module.run_flow)):
+            return modules.run(call)
+
+    def _run_with_token(self, run_flow: Callable, flow: Callable, task: object) -> object:
+        """Run a module's flow in a process that has the token."""
+        return run_flow(functools.partial(self.token.machine._step, flow), task)
+
+    def use_token(self) -> dict:
+        """Give the host a SoftHSM token, and return the item of a signing key on it."""
+        self.token = token_scene.Host(self.firm.scene, "mail1", ("ops",))
+        return {**self.token.key("www"), "usage": "signature", "algorithm": "ec-p256"}
 
     def succeed(self, action: str, **options: object) -> dict:
         result = self.run(action, options)

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from agents import lost_quorum
 from faults import outside
 from luks import luks_images
@@ -50,6 +52,51 @@ def _replace_unrecoverable_disk_key(bench: Bench) -> Attempt:
     slots = luks_images.list_slots(bench.volume)
     bench.firm.lose(anna="dora", ben="emil")
     return Attempt({**options, **bench.archiving}, lambda: not set(slots) <= set(luks_images.list_slots(bench.volume)))
+
+
+def _generate_on_token(bench: Bench) -> tuple[dict, str]:
+    """Generate a signing key on a token, and return its item and its ID."""
+    item = bench.use_token()
+    return item, bench.succeed("private_key", keys=[item])["results"][0]["key_id"]
+
+
+def _watch_token(bench: Bench, key_id: str) -> Callable[[], bool]:
+    """Return a function that tells whether the token has lost this key."""
+    return lambda: key_id[:40] not in bench.token.tool("--list-objects", "--type", "privkey")
+
+
+def _remove_token_key(bench: Bench) -> Attempt:
+    item, key_id = _generate_on_token(bench)
+    return Attempt({"keys": [{**item, "state": "absent"}]}, _watch_token(bench, key_id))
+
+
+def _remove_declared_token_key(bench: Bench) -> Attempt:
+    attempt = _remove_token_key(bench)
+    attempt.options.update(key_owner="owner")
+    return attempt
+
+
+def _rotate_token_key(bench: Bench) -> Attempt:
+    item, key_id = _generate_on_token(bench)
+    return Attempt({"keys": [item], "key_ids": [key_id]}, _watch_token(bench, key_id))
+
+
+def _switch_token_key(bench: Bench) -> Attempt:
+    """SoftHSM cannot relabel a signing key, so the switch destroys it."""
+    item, key_id = _generate_on_token(bench)
+    bench.succeed("private_key", keys=[{**item, **bench.token.key("www.next")}])
+    return Attempt({"keys": [bench.token.key("www")]}, _watch_token(bench, key_id))
+
+
+def _erase_token(bench: Bench) -> Attempt:
+    item = bench.use_token()
+    key_id = bench.succeed("private_key", keys=[item], vault=None)["results"][0]["key_id"]
+    bench.create_vault()
+    store = bench.token.store
+    token = {"uri": store.uri("ops"), **store.pins}
+    serial = bench.succeed("hsm_token", tokens=[token])["results"][0]["serial"]
+    tokens = [{**token, "reinitialize": True, "destroy_objects": serial}]
+    return Attempt({"tokens": tokens, "protected_keys": []}, _watch_token(bench, key_id))
 
 
 def _write_deposit(bench: Bench) -> Attempt:
@@ -123,6 +170,11 @@ ROWS = {
     ("disk_keys", guards.KEYSLOT): _replace_unrecoverable_disk_key,
     ("provisioned_keys", guards.KEYSLOT): _replace_unrecoverable_disk_key,
     ("rotated_keys", guards.KEYSLOT): _replace_disk_key,
+    ("private_key", guards.TOKEN_KEY): _remove_token_key,
+    ("provisioned_keys", guards.TOKEN_KEY): _remove_declared_token_key,
+    ("rotated_keys", guards.TOKEN_KEY): _rotate_token_key,
+    ("key_rotation", guards.TOKEN_KEY): _switch_token_key,
+    ("hsm_token", guards.TOKEN_IN_USE): _erase_token,
     ("escrow_deposit", guards.DEPOSIT): _write_deposit,
     ("host_retirement", guards.HOST): _retire_host,
     ("key_compromise", guards.KEY_IN_SERVICE): _ban_key,
