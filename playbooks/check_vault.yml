@@ -7,9 +7,7 @@
 # keyops_duty selects one of keyops_vault.logins; the default is archiver.
 # The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
 - name: Require any host within the limit
-  ansible.builtin.import_playbook: imports/check_hosts.yml
-  vars:
-    __keyops_runs_on: any
+  ansible.builtin.import_playbook: imports/any_host.yml
 
 - name: Check access to the vault
   hosts: all:localhost

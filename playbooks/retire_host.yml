@@ -6,10 +6,22 @@
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # keyops_host may be a list, or names separated by commas. A host that fails its checks stays in service, and the others are retired.
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
-- name: Require the hosts within the limit
-  ansible.builtin.import_playbook: imports/check_hosts.yml
+- name: Require any host within the limit
+  ansible.builtin.import_playbook: imports/any_host.yml
+
+- name: Check the hosts and the limit
+  # The task runs for the first host, which must be one for which the next play also evaluates a "when" on the import.
+  hosts: "{{ (keyops_host | default([]) | keyops.lifecycle.assigned_hosts(groups['all']) | list + ['localhost', 'all']) | join(',') }}"
+  strategy: ansible.builtin.linear
+  gather_facts: false
   vars:
-    __keyops_runs_on: "{{ 'former_hosts' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'named_hosts' }}"
+    ansible_connection: local
+    ansible_become: false
+  tasks:
+    - name: Check that there are hosts to work on
+      keyops.lifecycle.inventory_check:
+        runs_on: "{{ 'former_hosts' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'named_hosts' }}"
+      run_once: true
 
 - name: Retire hosts
   hosts: "{{ keyops_host | default('localhost') | keyops.lifecycle.assigned_hosts(groups['all']) | join(',') or 'localhost' }}"

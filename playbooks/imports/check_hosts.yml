@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Ansible skips a play that has no hosts, and reports success. So every playbook imports this play first, and names in
+# Ansible skips a play that has no hosts, and reports success. So a playbook imports this play first, and names in
 # __keyops_runs_on the hosts that it needs. This play has a host under any --limit, runs one task, and contacts no host.
 - name: Check the hosts and the limit
   hosts: localhost:all  # not a template, so that ansible_play_hosts_all is valid in the keyword below

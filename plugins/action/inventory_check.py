@@ -44,8 +44,8 @@ class ActionModule(LifecycleAction):
         if in_batches:  # the playbook checks once for all batches
             return {"changed": False, "results": []}
         if task.params["runs_on"] is not None:
-            self._require_hosts(task, task.params["runs_on"])
-            return {"changed": False, "results": []}
+            warnings = self._require_hosts(task, task.params["runs_on"])
+            return {"changed": False, "results": [], "warnings": warnings}
         if task.params["pattern"] is None:
             names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
             hosts = list(self._read_hosts(names))
@@ -57,15 +57,13 @@ class ActionModule(LifecycleAction):
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
         return {"changed": False, "results": []}
 
-    def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> None:
-        """Raise InventoryMistake unless the later plays have the hosts that they need."""
+    def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> list[str]:
+        """Raise InventoryMistake unless the later plays have the hosts that they need, and return warnings."""
         # The keyword hosts is evaluated with these variables, which include none of the inventory.
         play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
         if runs_on == "hosts" and batch_sizes.VARIABLE in play_variables:
             batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
         required = [name for name in task.params["variables"] if name not in play_variables]
-        if required:
-            inventory_check.require_variables(required, self._read_hosts(task.hosts))
         run = required_hosts.Run(
             groups=self._variables["groups"],
             loader=self._loader,
@@ -77,10 +75,15 @@ class ActionModule(LifecycleAction):
             variables=required,
             list_variables=lambda name: next(self._read_hosts([name])).variables,
         )
-        required_hosts.require(runs_on, run)
+        warnings = []
+        if required:
+            is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
+            warnings += inventory_check.require_variables(required, self._read_hosts(task.hosts), is_partial)
+        warnings += required_hosts.require(runs_on, run)
         if "keyops_exports" in task.params["variables"]:
             for host in self._read_hosts(run.included):
                 inventory_check.check_card_algorithms(host)
+        return warnings
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""

@@ -47,8 +47,8 @@ options:
       - Like the keyword C(hosts), it reads C(keyops_host) and C(keyops_hosts) from extra variables and the variables of
         the play, and not from the inventory. O(pattern) is ignored.
       - V(controller) needs C(localhost), and V(any) needs any host.
-      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost). It also
-        fails if C(keyops_serial) is not a valid batch size.
+      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost), and only warns if
+        the limit excludes them all. It also fails if C(keyops_serial) is not a valid batch size.
       - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
       - V(host) needs the one host in C(keyops_host), and V(named_hosts) all that it lists. V(former_hosts) is like
         V(named_hosts), but needs C(localhost) instead of those that the inventory no longer has.
@@ -58,7 +58,9 @@ options:
   variables:
     description:
       - With O(pattern) or O(runs_on), the module also fails unless a host of the inventory has all these
-        variables. With O(runs_on=hosts), it fails as well if the limit excludes all such hosts of C(keyops_hosts).
+        variables.
+      - With O(runs_on=hosts), it warns if the limit includes no such host of C(keyops_hosts). If the limit excludes
+        some hosts, it then fails only if no host has the variables and a variable's name is mistyped.
     type: list
     elements: str
     default: []

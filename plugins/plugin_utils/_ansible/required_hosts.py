@@ -4,6 +4,7 @@
 
 """Checks that a playbook has the hosts that it needs, because Ansible skips a play without hosts and reports success.
 
+A playbook for many hosts only warns if the limit leaves it no work, because a team's site.yml runs under any limit.
 The hosts within --limit are taken from Ansible. The text of the limit is used only for the message and the remedy.
 """
 
@@ -60,26 +61,35 @@ class Run:
     list_variables: Callable[[str], Collection[str]]
 
 
-def require(runs_on: str, run: Run) -> None:
-    """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``.
+def require(runs_on: str, run: Run) -> list[str]:
+    """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``; return warnings.
 
     Args:
         runs_on: What the playbook needs: ``controller``, ``hosts`` (those that match the user's pattern),
             ``controller_and_hosts``, ``host`` (the one that the user names), ``named_hosts`` (one or more), or
             ``former_hosts`` (the same, but they may have left the inventory).
     """
+    if runs_on == "hosts":
+        return _check_hosts(run)
     if runs_on == "controller":
         _require_controller(run)
     elif runs_on == "controller_and_hosts":
         _require_controller_and_hosts(run)
-    elif runs_on == "hosts":
-        _require_hosts(run)
     elif runs_on == "host":
         _require_host(run)
     elif runs_on == "named_hosts":
         _require_named_hosts(run)
     elif runs_on == "former_hosts":
         _require_former_hosts(run)
+    return []
+
+
+def excludes_targets(run: Run) -> bool:
+    """Return whether ``--limit`` excludes any host of ``keyops_hosts``."""
+    if not run.limit:
+        return False
+    matches = host_patterns.list_matches(_read_pattern(run), run.groups, run.loader)
+    return not _list_included(run).issuperset(matches)
 
 
 def _require_controller(run: Run) -> None:
@@ -99,26 +109,30 @@ def _require_controller_and_hosts(run: Run) -> None:
         raise _build_error(run, _ON_CONTROLLER, None)
 
 
-def _require_hosts(run: Run) -> None:
-    """Raise InventoryMistake unless ``--limit`` includes one of the playbook's target hosts.
+def _check_hosts(run: Run) -> list[str]:
+    """Raise InventoryMistake unless ``keyops_hosts`` matches a host. Return a warning if ``--limit`` leaves no work.
 
-    The user selects them with a host pattern in the variable ``keyops_hosts``. If any of them defines the playbook's
-    input variables (``run.variables``), such a host must be within the limit.
+    A host has work if it defines the playbook's input variables (``run.variables``).
     """
     pattern = _read_pattern(run)
     host_patterns.require_match(pattern, run.groups, run.loader)
     if not run.limit:
-        return
+        return []
     matches = host_patterns.list_matches(pattern, run.groups, run.loader)
     included = _list_included(run)
     remaining = [name for name in matches if name in included]
-    if not remaining:
-        example = _find_host_with_work(run, matches) or matches[0]
-        raise _build_error(run, f"every host of keyops_hosts ({pattern})", _suggest_limit(run, example))
     if _find_host_with_work(run, remaining):
-        return
-    if excluded := _find_host_with_work(run, matches):
-        raise _build_error(run, f"every host that has {' and '.join(run.variables)}", _suggest_limit(run, excluded))
+        return []
+
+    example = _find_host_with_work(run, matches)
+    if not remaining:
+        excluded = f"every host of keyops_hosts ({pattern})"
+    elif example:
+        excluded = f"every host that has {' and '.join(run.variables)}"
+    else:
+        return []
+    remedy = _offer_limit(_suggest_limit(run, example or matches[0]))
+    return [f"This playbook has no work, because the limit {run.limit} excludes {excluded}. {remedy}"]
 
 
 def _require_host(run: Run) -> None:
@@ -231,9 +245,14 @@ def _suggest_limit(run: Run, missing: str) -> str | None:
 
 def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMistake:
     """Return the error that ``--limit`` omits the hosts described by ``excluded``; ``suggestion`` is a better limit."""
+    return InventoryMistake(
+        f"Nothing was done, because the limit {run.limit} excludes {excluded}. {_offer_limit(suggestion)}"
+    )
+
+
+def _offer_limit(suggestion: str | None) -> str:
+    """Return the remedy for a limit that is too narrow."""
     remedy = "Run the playbook without --limit"
     if suggestion:
         remedy += f", or with --limit {shlex.quote(suggestion)}"
-    return InventoryMistake(
-        f"Nothing was done, because the limit {run.limit} excludes {excluded}. {offer(remedy, 'correct')}"
-    )
+    return offer(remedy, "correct")

@@ -93,18 +93,25 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
     return {"changed": False, "results": rows, "warnings": messages}
 
 
-def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
-    """Raise InventoryMistake unless some host has all these variables. The error lists any mistyped names."""
+def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> list[str]:
+    """Raise InventoryMistake unless some host has all these variables. The error lists any mistyped names.
+
+    Args:
+        is_partial: Whether ``--limit`` excludes hosts, for which an earlier play would perhaps have set the variables.
+            Unless a name is mistyped, a warning is then returned instead.
+    """
     unknown: dict[str, list[str]] = {}
     for host in hosts:
         if variable_names.has_all(names, host.variables):
-            return
+            return []
         for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)
     missing = (
         f"No host has {' and '.join(names)}. Define {'them' if len(names) > 1 else 'it'} in the inventory, or in its "
         "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
     )
+    if is_partial and not unknown:
+        return [f"This playbook has no work within the limit. {missing}"]
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
     raise InventoryMistake(" ".join([missing, *mistyped]))
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Under any --limit, every playbook does its work or fails before any change, with a remedy that works."""
+"""Under any --limit, every playbook does its work, warns that it has none, or fails, with a remedy that works."""
 
 from __future__ import annotations
 
@@ -34,12 +34,13 @@ class Row:
     excluded: str
     suggestion: str | None
     has_inventory: bool = True
+    only_warns: bool = False
 
 
 CONTROLLER = Row("mail1", "localhost", "mail1,localhost")
 ONE_HOST = Row("mail2", "mail1 (keyops_host)", "mail2,mail1")
-ANY_HOSTS = Row("localhost", "every host of keyops_hosts", "localhost,mail1")
-HOSTS_WITH_WORK = Row("mail2", "every host that has keyops_", "mail2,mail1")
+ANY_HOSTS = Row("localhost", "every host of keyops_hosts", "localhost,mail1", only_warns=True)
+HOSTS_WITH_WORK = Row("mail2", "every host that has keyops_", "mail2,mail1", only_warns=True)
 TABLE = {
     "adopt": ANY_HOSTS,
     "agents": CONTROLLER,
@@ -100,14 +101,19 @@ class Outcome:
 
     @property
     def suggestion(self) -> list[str]:
-        """Return the arguments that the error suggests, as a shell would split them."""
-        found = re.search(rf'"msg": ".*{WITHOUT_LIMIT}, or with (--limit [^"]*)"', self.text)
+        """Return the arguments that the error or warning suggests, as a shell would split them."""
+        found = re.search(rf'{WITHOUT_LIMIT}, or with (--limit [^"\s]*)', " ".join(self.text.split()))
         return shlex.split(found[1]) if found else []
 
     def assert_refused(self, cause: str) -> None:
         """Check that the run failed for this cause, in its first play."""
         assert self.status != 0 and cause in " ".join(self.text.split()), self.text
         assert self.text.count("\nTASK [") <= 1, self.text
+
+    def assert_warned(self, cause: str) -> None:
+        """Check that the run succeeded with this warning, and changed nothing."""
+        assert self.status == 0 and cause in " ".join(self.text.split()), self.text
+        assert "[WARNING]: This playbook has no work" in self.text and "changed: [" not in self.text, self.text
 
     def assert_done(self, evidence: str) -> None:
         """Check that the run succeeded and printed this text."""
@@ -166,10 +172,43 @@ def test_every_playbook_has_a_row_and_begins_with_the_check() -> None:
     assert {path.stem for path in paths} == set(TABLE)
     for path in paths:
         first = yaml.safe_load(path.read_text())[0]
-        assert first.get("ansible.builtin.import_playbook") == "imports/check_hosts.yml", path
+        assert first.get("ansible.builtin.import_playbook") in ("imports/check_hosts.yml", "imports/any_host.yml"), path
 
 
-@pytest.mark.parametrize("playbook", TABLE)
+@pytest.mark.parametrize("playbook", [name for name, row in TABLE.items() if row.only_warns])
+def test_a_limit_that_leaves_no_work_is_a_warning(tmp_path: Path, playbook: str) -> None:
+    row = TABLE[playbook]
+    (tmp_path / "hosts.ini").write_text(UNREACHABLE.replace("mail2", "mail2 ansible_connection=local"))
+    outcome = run(tmp_path, playbook, "--limit", row.limit, "-e", "ansible_become=false")
+    outcome.assert_warned(f"excludes {row.excluded}")
+    assert outcome.suggestion == ["--limit", row.suggestion]
+
+
+def test_keys_that_an_excluded_play_would_declare_are_not_missed(tmp_path: Path) -> None:
+    (tmp_path / "hosts.ini").write_text("mail1\nmail2\nlocalhost\n")
+    run(tmp_path, "provision", "--limit", "localhost").assert_warned("No host has keyops_keys")
+    run(tmp_path, "provision", "--limit", "mail*").assert_refused("No host has keyops_keys")
+    run(tmp_path, "provision", "--limit", "mail2", "-e", "keyops_key=x").assert_refused("did you mean keyops_keys?")
+
+
+def test_a_condition_on_an_import_needs_no_variable_of_localhost(fleet: Path) -> None:
+    inventory = json.loads((fleet / "hosts.json").read_text())
+    inventory["all"]["children"]["mail"]["vars"] = {"has_vault": True, "is_obsolete": False}
+    (fleet / "hosts.json").write_text(json.dumps(inventory))
+    site = [
+        {"import_playbook": "keyops.lifecycle.retire_host", "vars": {"keyops_host": "mail2"}, "when": "is_obsolete"},
+        {"import_playbook": "keyops.lifecycle.check_vault", "when": "has_vault"},
+    ]
+    (fleet / "site.json").write_text(json.dumps(site))
+    run(fleet, "site.json").assert_done("The vault can be read")
+
+
+def test_a_retirement_without_an_inventory_needs_localhost(tmp_path: Path) -> None:
+    arguments = ["-e", "keyops_host=mail1 keyops_host_is_gone=true"]
+    run(tmp_path, "retire_host", *arguments, "--limit", "mail1").assert_refused("--limit excludes localhost")
+
+
+@pytest.mark.parametrize("playbook", [name for name, row in TABLE.items() if not row.only_warns])
 def test_a_limit_that_leaves_no_work_is_refused(tmp_path: Path, playbook: str) -> None:
     row = TABLE[playbook]
     if row.has_inventory:
@@ -202,10 +241,10 @@ def test_the_suggested_limit_places_the_hold(fleet: Path, limit: str) -> None:
 def test_the_suggested_limit_provisions_through_an_import(fleet: Path) -> None:
     imported = {"import_playbook": "keyops.lifecycle.provision", "vars": {"keyops_hosts": ["mail1"]}}
     (fleet / "site.json").write_text(json.dumps([imported]))
-    refused = run(fleet, "site.json", "--limit", "mail2")
-    refused.assert_refused("excludes every host of keyops_hosts (mail1)")
+    warned = run(fleet, "site.json", "--limit", "mail2")
+    warned.assert_warned("excludes every host of keyops_hosts (mail1)")
     assert not (fleet / "login.key").exists()
-    run(fleet, "site.json", *refused.suggestion).assert_done("login.key")
+    run(fleet, "site.json", *warned.suggestion).assert_done("login.key")
     assert (fleet / "login.key").exists()
 
 
