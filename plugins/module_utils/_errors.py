@@ -417,7 +417,7 @@ class VaultMoved(VaultError):
 
 
 class WrongVault(VaultError):
-    """The vault is missing, or has none of the events that the host's receipts name; the host was not changed."""
+    """The vault is missing, or has none of the events that the keys' receipts name; the host was not changed."""
 
 
 class VaultRolledBack(VaultError):

@@ -4,20 +4,27 @@
 """The host side of the check that a task uses the vault that this host's receipts name.
 
 The controller wraps the first call of a task in the step ``match_vault`` (plugin_utils/_archive/vault_guard.py). The
-wrapped step runs only if the host has no receipts, or if one of them names an archive that the vault has. Otherwise
-nothing is changed, and the controller decides from the event log heads in the receipts.
+receipts of the task's key locations are compared or, if there are none, all others. The wrapped step runs only if the
+host has no receipts, or if a compared one names an archive that the vault has. Otherwise nothing is changed, and the
+controller decides from the event log heads in the receipts.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import MATCH_VAULT, MatchReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
+    MATCH_VAULT,
+    MatchReply,
+    MatchRequest,
+)
 
 STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
@@ -34,33 +41,53 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
     if task.step != STEP:
         return flow(task)
     request = task.read_relay(MATCH_VAULT)
-    heads = list_unmatched_heads(task.params.get("state_dir"), request["archives"])
+    reply = compare_receipts(task.params.get("state_dir"), request)
     wrapped = request["wrapped"]
-    if heads or wrapped is None:
-        return FlowResult(False, [], relay=MatchReply(unmatched_heads=heads))
+    if reply[UNMATCHED] or wrapped is None:
+        return FlowResult(False, [], relay=reply)
     return flow(replace(task, step=wrapped["step"], relay=wrapped["relay"]))
 
 
-def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Sequence[str]]) -> list[tuple[int, str]]:
-    """Return the vault log events (number, digest) at which this host archived its keys, oldest first.
-
-    The list is empty if the current vault has one of these keys. ``archives`` has its encrypted keys' digests by key
-    ID.
-    """
+def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> MatchReply:
+    """Return the log events that the compared receipts name; none if one of them is for an archive in the request."""
     state_dir = _receipts.choose_state_dir(state_dir_option)
-    if any(_has_receipt(state_dir, key_id, sealed_keys) for key_id, sealed_keys in archives.items()):
-        return []
+    locations = None if request["locations"] is None else set(request["locations"])
+    matching = []
+    for key_id, sealed_keys in request["archives"].items():
+        receipt = _find_receipt(state_dir, key_id, sealed_keys)
+        if receipt:
+            matching.append(receipt)
+    if _select_of_task(matching, locations):
+        return MatchReply(unmatched_heads=[], are_of_task=True)
+
     receipts, _problems = _receipts.read_all(state_dir)
+    heads_of_task = _list_heads(_select_of_task(receipts, locations))
+    if heads_of_task:
+        return MatchReply(unmatched_heads=heads_of_task, are_of_task=True)
+    return MatchReply(unmatched_heads=[] if matching else _list_heads(receipts), are_of_task=False)
+
+
+def _select_of_task(receipts: Iterable[Receipt], locations: Collection[str] | None) -> list[Receipt]:
+    """Return the receipts of these locations. One of version 1 has no location, and may belong to any."""
+    selected = []
+    for receipt in receipts:
+        if locations is None or receipt.place is None or age_locations.get_file(receipt.place) in locations:
+            selected.append(receipt)
+    return selected
+
+
+def _list_heads(receipts: Iterable[Receipt]) -> list[tuple[int, str]]:
+    """Return the number and digest of the log events that these receipts name, oldest first."""
     heads = sorted({(receipt.log_number, receipt.log_digest) for receipt in receipts if receipt.log_number})
     if len(heads) <= MAX_HEADS:
         return heads
     return heads[: MAX_HEADS // 2] + heads[-MAX_HEADS // 2 :]
 
 
-def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:
-    """Return whether this host has recorded archiving the key as a ciphertext whose digest is in ``sealed_keys``."""
+def _find_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> Receipt | None:
+    """Return a key's receipt if it is for a ciphertext whose digest is in ``sealed_keys``."""
     try:
         receipt = _receipts.read_receipt(state_dir, key_id)
     except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it
-        return False
-    return receipt is not None and receipt.sealed_key in sealed_keys
+        return None
+    return receipt if receipt and receipt.sealed_key in sealed_keys else None

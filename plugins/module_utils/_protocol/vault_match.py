@@ -18,9 +18,10 @@ class WrappedStep(TypedDict):
 
 
 class MatchRequest(TypedDict):
-    """A sample of the vault's archives, and the step to run."""
+    """A sample of the vault's archives, the task's key locations, and the step to run."""
 
     archives: dict[str, list[str]]  # the digests of the sealed keys, by key ID
+    locations: list[str] | None  # normalized; "" stands for the keys without one, and None for all keys of the host
     wrapped: WrappedStep | None  # None requests only the event log heads of the receipts
 
 
@@ -28,6 +29,7 @@ class MatchReply(TypedDict):
     """The reply if the wrapped step did not run. Otherwise the host returns that step's reply."""
 
     unmatched_heads: list[tuple[int, str]]  # event number and digest; JSON turns each pair into a list
+    are_of_task: bool  # if false, the task's locations have no receipts, and the heads are those of other keys
 
 
 MATCH_VAULT: Step[MatchRequest, MatchReply, None] = Step("match_vault")

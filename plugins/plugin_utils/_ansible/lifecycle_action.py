@@ -92,17 +92,20 @@ _STANDALONE_MODULES = "__keyops_standalone_modules"
 class Guard(Protocol):
     """The interface of ``_archive.vault_guard.VaultGuard``."""
 
-    def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
-        """Prepare to check that the task's vault (key archive) is the one in which ``host`` archived its keys.
+    #: Warnings about the host's other keys, which were archived in a different vault.
+    warnings: list[str]
+
+    def __init__(self, call: SendStep, host: str, inventory: Sequence[str], params: Mapping[str, Any]) -> None:
+        """Prepare to check that the task's vault (key archive) is the one in which ``host`` archived the task's keys.
 
         ``call`` runs the task's module on that host. ``inventory`` has the ``-i`` values for commands in error
-        messages.
+        messages, and ``params`` the task's options.
         """
 
     def require_no_receipts(self, path: str) -> None:
-        """Raise an error if receipt files on the host show that it has archived keys before.
+        """Raise an error if receipt files on the host show that it has archived the task's keys before.
 
-        Call this before creating a new vault (key archive) at ``path``, since the host's keys are then in another one.
+        Call this before creating a new vault (key archive) at ``path``, since the keys are then in another one.
         """
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
@@ -158,6 +161,7 @@ class LifecycleAction(ModuleRunner):
     _user_options: dict[str, Any]
     #: Warnings about options that may not mean what the user typed, and about a newly created vault.
     _option_warnings: Sequence[str] = ()
+    _guard_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
@@ -262,7 +266,8 @@ class LifecycleAction(ModuleRunner):
 
         guard = None
         if self.vault_guard and vault_options["vault"]:
-            guard = self.vault_guard(call, host, inventory)
+            guard = self.vault_guard(call, host, inventory, params)
+            self._guard_warnings = guard.warnings
         new_path = None
         if self._may_create_vault():
             new_path = find_path_to_create(vault_options.get("vault") or {})
@@ -451,6 +456,7 @@ class LifecycleAction(ModuleRunner):
 
         warnings = list(_supported.list_version_warnings("the controller", _supported.CONTROLLERS))
         warnings += self._option_warnings
+        warnings += self._guard_warnings
         for vault in self._vaults:
             warnings += vault.warnings()
         if warnings:

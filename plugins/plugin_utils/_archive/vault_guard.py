@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Refuse to change a host through a vault other than the one that the host's receipts name.
+"""Refuse to change a host's keys through a vault other than the one that their receipts name.
 
-Invariant: a host with receipts is changed only if the vault has at least one of the events or archives that they name,
-or if the vault's log records that a rollback or a new vault was accepted. A missing vault is never created for such a
-host.
+Invariant: if a task's key locations have receipts, the host is changed only if the vault has at least one of the events
+or archives that they name, or if the vault's log records that a rollback or a new vault was accepted. A missing vault
+is never created for such a task. The receipts of other locations cause only a warning, because a host may archive
+different keys in different vaults.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
 """
@@ -15,10 +16,11 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
+from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
@@ -43,27 +45,35 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 _MAX_SAMPLED_REVISIONS = 16
 #: The name of an event has twelve digits.
 _EVENT_LIMIT = 10**12
+#: The options whose items have a key location in ``key``.
+_KEY_OPTIONS = ("keys", *_options.KEYS_OPTION_BY_MODULE.values())
 
 
 class VaultGuard:
     """Wraps ``ControllerTask.send`` for one task on one host, to check that the host's receipts match the vault."""
 
-    def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
-        """Prepare to check that a host's receipts for archived keys match the task's vault.
+    def __init__(self, call: SendStep, host: str, inventory: Sequence[str], params: Mapping[str, Any]) -> None:
+        """Prepare to check that the receipts of a task's keys match its vault.
 
-        ``call`` runs the task's module on the host. ``inventory`` has the ``-i`` values for commands in error messages.
+        ``call`` runs the task's module on the host. ``inventory`` has the ``-i`` values for commands in error messages,
+        and ``params`` the task's options.
         """
+        self.warnings: list[str] = []
         self._send = call
         self._host = host
         self._inventory = inventory
+        self._locations = _list_locations(params)
         self._unchecked_vault: Vault | None = None
         self._archives: dict[str, list[str]] = {}
 
     def require_no_receipts(self, path: str) -> None:
-        """Raise WrongVault if the host has receipts for archived keys; call before creating a vault at ``path``."""
-        reply = self._send(MATCH_VAULT.name, MatchRequest(archives={}, wrapped=None), False)
-        if _read_heads(reply):
-            raise self._explain_mismatch(f"there is no vault at {path}")
+        """Raise WrongVault if the task's key locations have receipts; call before creating a vault at ``path``."""
+        reply = self._send(MATCH_VAULT.name, MatchRequest(archives={}, locations=self._locations, wrapped=None), False)
+        if not _read_heads(reply):
+            return
+        if _are_of_task(reply):
+            raise _explain_mismatch(self._host, self._inventory, f"there is no vault at {path}")
+        self._warn_of_other_vault(path)
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
         """Make the next module run on the host check that the host archived its keys in this vault, not another.
@@ -73,7 +83,9 @@ class VaultGuard:
         """
         expected = location_notes.find_expected(vault, self._host)
         self._unchecked_vault = vault
-        sampled_key_ids = list(expected.values())[-1:]
+        locations = set(self._locations or ())
+        of_task = [key_id for key, key_id in expected.items() if age_locations.get_file(key) in locations]
+        sampled_key_ids = (of_task or list(expected.values()))[-1:]
         self._archives = _sample_archives(vault, sampled_key_ids)
         return expected
 
@@ -93,14 +105,18 @@ class VaultGuard:
             return self._send(step, relay, predicting, **option_overrides)
 
         archives = self._choose_archives(vault, option_overrides)
-        request = MatchRequest(archives=archives, wrapped=WrappedStep(step=step, relay=relay))
+        wrapped = WrappedStep(step=step, relay=relay)
+        request = MatchRequest(archives=archives, locations=self._locations, wrapped=wrapped)
         reply = self._send(MATCH_VAULT.name, request, predicting, **option_overrides)
         heads = _read_heads(reply)
         if not heads:  # the host has run the wrapped step
             self._unchecked_vault = None
             return reply
 
-        self._require_match(vault, heads)
+        if _are_of_task(reply):
+            _require_match(vault, heads, self._host, self._inventory)
+        elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
+            self._warn_of_other_vault(_get_location(vault))
         self._unchecked_vault = None
         return self._send(step, relay, predicting, **option_overrides)
 
@@ -108,47 +124,101 @@ class VaultGuard:
         """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""
         return self._archives
 
-    def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
-        """Raise WrongVault unless this is the vault in which the host archived its keys, or an operator accepted it.
-
-        ``heads`` are the log events that the host's archive receipts name. The vault's log must contain at least one.
-        """
-        if isinstance(vault, EmptyVault):
-            _backend, _space, address = vault.address.partition(" ")
-            raise self._explain_mismatch(f"there is no vault at {address}")
-
-        # The oldest or the newest event almost always matches, which saves reading the others from a server.
-        oldest_and_newest = {heads[0], heads[-1]}
-        for candidates in (oldest_and_newest, set(heads)):
-            if len(event_log.find_missing_heads(vault, candidates)) < len(candidates):
-                return
-
-        if known_heads.list_warnings(vault):
-            raise self._explain_rollback(vault)
-        if not acceptances.is_recorded(vault):
-            raise self._explain_mismatch(f"the vault ({vault.address}) has none of the events that they name")
-
-    def _explain_mismatch(self, finding: str) -> WrongVault:
-        """Return the error for a host whose keys were archived in another vault, with the command to accept this one.
-
-        ``finding`` is a clause that says what is wrong with this vault.
-        """
-        command = format_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
+    def _warn_of_other_vault(self, location: str) -> None:
         correct = offer("If keyops_vault is wrong, correct it", "correct")
-        accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
-        archive = offer("then run the playbook archive", "run", playbook="archive")
-        return WrongVault(
-            f"vault: {escape_controls(self._host)} has receipts for archived keys, but {finding}. Nothing was "
-            f"changed. {correct}. If it is right, because the other vault is lost or was created by mistake, or "
-            f"because this is an older backup, {accept} and {archive}: {command}"
+        self.warnings.append(
+            f"{escape_controls(self._host)} has archived other keys in a different vault, or this one has lost them. "
+            f"This task uses the vault at {location}. {correct}"
         )
 
-    def _explain_rollback(self, vault: Vault) -> WrongVault:
-        """Return the error for a vault whose event log has lost events that the controller saw earlier."""
-        return WrongVault(
-            f"vault: it has none of the events that the receipts of {escape_controls(self._host)} name, so nothing "
-            f"was changed: {known_heads.list_warnings(vault)[0]}"
+
+def _list_locations(params: Mapping[str, Any]) -> list[str] | None:
+    """Return the key locations in a task's options, in the form of ``MatchRequest``."""
+    if "host" in params:  # a retirement concerns all keys of its host
+        return None
+    items = []
+    for options in (params, *(params.get("exports") or ())):
+        for name in _KEY_OPTIONS:
+            if isinstance(options.get(name), list):  # some modules have yet to validate their lists
+                items += options[name]
+
+    locations = set()
+    for item in items:
+        if isinstance(item, Mapping) and item.get("key"):
+            locations.add(location_notes.normalize(age_locations.get_file(str(item["key"]))))
+    if params.get("disks"):
+        locations.add("")
+    return sorted(locations)
+
+
+def _get_location(vault: Vault) -> str:
+    """Return a vault's address without the name of its backend."""
+    _backend, _space, location = vault.address.partition(" ")
+    return location
+
+
+def _has_any(vault: Vault, heads: Sequence[Head]) -> bool:
+    """Return whether the vault's log has at least one of these events."""
+    # The oldest or the newest event almost always matches, which saves reading the others from a server.
+    oldest_and_newest = {heads[0], heads[-1]}
+    for candidates in (oldest_and_newest, set(heads)):
+        if len(event_log.find_missing_heads(vault, candidates)) < len(candidates):
+            return True
+    return False
+
+
+def _require_match(vault: Vault, heads: Sequence[Head], host: str, inventory: Sequence[str]) -> None:
+    """Raise WrongVault unless the vault's log has one of the events that receipts name, or an operator accepted it."""
+    if isinstance(vault, EmptyVault):
+        raise _explain_mismatch(host, inventory, f"there is no vault at {_get_location(vault)}")
+    if _has_any(vault, heads):
+        return
+
+    rollback_warnings = known_heads.list_warnings(vault)
+    if rollback_warnings:
+        raise WrongVault(
+            f"vault: it has none of the events that the receipts of {escape_controls(host)} name, so nothing was "
+            f"changed: {rollback_warnings[0]}"
         )
+    if not acceptances.is_recorded(vault):
+        raise _explain_mismatch(host, inventory, f"the vault ({vault.address}) has none of the events that they name")
+
+
+def _explain_mismatch(host: str, inventory: Sequence[str], finding: str) -> WrongVault:
+    """Return the error for keys that were archived in another vault, with the command to accept this one.
+
+    ``finding`` is a clause that says what is wrong with this vault.
+    """
+    command = format_command(inventory, "merge", "keyops_accept_new_vault=REASON")
+    correct = offer("If keyops_vault is wrong, correct it", "correct")
+    accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
+    archive = offer("then run the playbook archive", "run", playbook="archive")
+    return WrongVault(
+        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was "
+        f"changed. {correct}. If it is right, because the other vault is lost or was created by mistake, or "
+        f"because this is an older backup, {accept} and {archive}: {command}"
+    )
+
+
+def require_known_receipts(
+    vault: Vault, heads: Sequence[tuple[object, str]], host: str, inventory: Sequence[str]
+) -> None:
+    """Raise WrongVault if the receipts of the keys that a host has read name events, and the vault has none of them.
+
+    This covers the keys whose receipts do not name their location: moved ones, and those in PKCS#12 files.
+    """
+    plausible_heads = _list_plausible_heads(heads)
+    if plausible_heads:
+        _require_match(vault, plausible_heads, host, inventory)
+
+
+def _list_plausible_heads(heads: Sequence[tuple[object, str]]) -> list[Head]:
+    """Return the events that a host reports. It must not cause the controller to read arbitrary objects, or many."""
+    plausible_heads = []
+    for number, digest in heads[: _vault_match.MAX_HEADS]:
+        if isinstance(number, int) and 0 < number < _EVENT_LIMIT:
+            plausible_heads.append(Head(number, digest))
+    return plausible_heads
 
 
 def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
@@ -157,13 +227,7 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
     Args:
         heads: The number and digest of each such event, as the host has reported them.
     """
-    # The host must not cause the controller to read arbitrary objects, or very many.
-    plausible_heads = []
-    for number, digest in heads[: _vault_match.MAX_HEADS]:
-        if isinstance(number, int) and 0 < number < _EVENT_LIMIT:
-            plausible_heads.append(Head(number, digest))
-
-    lost = event_log.find_missing_heads(vault, plausible_heads)
+    lost = event_log.find_missing_heads(vault, _list_plausible_heads(heads))
     if not lost:
         return []
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
@@ -184,6 +248,11 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
             with contextlib.suppress(FormatError):  # the task reports objects that are not records
                 archives[key_id].append(record.parse(content).sealed_key)
     return archives
+
+
+def _are_of_task(reply: AnyHostReply) -> bool:
+    """Return whether the events in a host's reply are those of the receipts of the task's own key locations."""
+    return reply.relay.get("are_of_task") is not False
 
 
 def _read_heads(reply: AnyHostReply) -> list[Head]:

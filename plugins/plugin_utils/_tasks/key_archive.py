@@ -151,8 +151,11 @@ def run(
     refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
 
     vault_facts = keys_in_vault.read(task.vault, _read_public_keys(rows))  # 2
+    heads = reply.relay.get("heads", [])
+    if not vault_facts.list_latest():
+        vault_guard.require_known_receipts(task.vault, heads, task.host, task.inventory)
     record_absent_agents(task, vault_facts.list_latest())
-    log_warnings = vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", []))
+    log_warnings = vault_guard.warn_of_lost_heads(task.vault, heads)
     warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
 
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}

@@ -140,9 +140,9 @@ class Machine:
                 changed: Module options to override.
             """
             if step == _vault_match.STEP:  # unwrapped here, so that the hooks see the step itself
-                heads = _vault_match.list_unmatched_heads(params.get("state_dir"), relay["archives"])
-                if heads or relay["wrapped"] is None:
-                    return HostReply(False, [], {_vault_match.UNMATCHED: [list(head) for head in heads]}, {})
+                compared = _vault_match.compare_receipts(params.get("state_dir"), relay)
+                if compared[_vault_match.UNMATCHED] or relay["wrapped"] is None:
+                    return HostReply(False, [], json.loads(json.dumps(compared)), {})
                 return call(relay["wrapped"]["step"], relay["wrapped"]["relay"], predicting, **changed)
             self.calls.append(step)
             carried = json.loads(json.dumps(relay))
@@ -170,7 +170,7 @@ class Machine:
 
         guard = None
         if _is_guarded(module) and params["vault"]:
-            guard = VaultGuard(call, self.name, inventory)
+            guard = VaultGuard(call, self.name, inventory, params)
         if guard and may_create_vault:
             new_path = find_path_to_create(params["vault"])
             if new_path:
@@ -200,6 +200,8 @@ class Machine:
                 transport=transport,
             )
             result = process(task)
+            if guard:
+                warnings = [*warnings, *guard.warnings]
             task_warnings = drop_unreadable_ssh_files(result.get("warnings") or [])
             return {**result, "warnings": [*warnings, *task_warnings]}
         except HostFailed as error:

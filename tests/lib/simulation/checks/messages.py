@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator
 
 from simulation import drill, pki
@@ -71,19 +72,27 @@ def _list_declared_decryption_keys(step: Transition) -> Iterator[Key]:
 
 
 def check_mistyped_vault(step: Transition) -> Iterator[str]:
-    """Require that a run with a mistyped vault changes no key of a host whose receipts name the right one."""
+    """Require that a run with a mistyped vault changes no key of a host whose declared keys have receipts."""
     if not step.is_mistyped or step.fault.detail != "vault" or step.run.playbook in ("recover", "restore_host"):
         return
     changed = step.list_changed_files()
     for host in step.world.hosts:
         receipts = f"{host.disk}/state/receipts/"
         changes = [path for path in changed if path.startswith((receipts, str(host.keys_dir)))]
-        has_receipt = any(path.startswith(receipts) and path.endswith(".json") for path in step.before.files)
+        declared = {item["key"] for item in host.items.values()}
+        has_receipt = not declared.isdisjoint(_list_receipt_locations(step.before, receipts))
         if has_receipt and host not in step.ledger.misdirected_hosts:
             require(not changes, "1: wrong vault", f"the run has changed {changes}")
             yield "1: a mistyped vault changes no key"
         elif changes:
             step.ledger.misdirected_hosts.add(host)
+
+
+def _list_receipt_locations(state: State, directory: str) -> Iterator[str]:
+    """Yield the key file that each receipt in a directory names."""
+    for path, content in state.files.items():
+        if path.startswith(directory) and path.endswith(".json"):
+            yield json.loads(content)["place"].partition("#")[0]
 
 
 def _is_available(key: Key, state: State, agents: Collection[Agent]) -> bool:

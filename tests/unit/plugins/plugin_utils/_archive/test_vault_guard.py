@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with receipts is changed only through the vault that they name."""
+"""Keys with receipts are changed only through the vault that these name."""
 
 from __future__ import annotations
 
@@ -69,6 +69,50 @@ def test_another_vault_is_refused(site, module, check_mode):
         getattr(site, module)(vault=other, check_mode=check_mode)
     assert site.read_files() == before
     assert site.provision()["changed"]
+
+
+@every_mode
+@pytest.mark.parametrize("exists", [False, True])
+def test_other_keys_of_the_host_may_go_to_another_vault(site, exists, check_mode):
+    other = _create_other_vault(site) if exists else {"path": str(site.directory / "other" / "vault.db")}
+    del site.keys[0]
+    result = site.provision(vault=other, check_mode=check_mode)
+    assert result["changed"]
+    assert any(f"uses the vault at {other['path']}" in warning for warning in result["warnings"])
+
+
+def test_each_of_two_vaults_serves_only_its_own_keys(site):
+    other = _create_other_vault(site)
+    first, second = site.keys
+    site.keys = [second]
+    site.provision(vault=other)
+
+    for item, right, wrong in [(first, {}, {"vault": other}), (second, {"vault": other}, {})]:
+        site.keys = [item]
+        result = site.provision(**right)
+        assert not result["changed"] and not result["warnings"]
+        with pytest.raises(WrongVault):
+            site.provision(**wrong)
+
+
+@pytest.mark.parametrize("module", ["generate", "provision"])
+def test_a_missing_key_is_not_replaced_through_another_vault(site, module):
+    other = _create_other_vault(site)
+    key = Path(site.keys[0]["key"])
+    key.unlink()
+    site.keys = [{**site.keys[0], "key": f"{key.parent}//{key.name}", "lost": "replace"}]
+    with pytest.raises(WrongVault):
+        getattr(site, module)(vault=other)
+    assert not key.exists()
+
+
+def test_a_moved_key_is_not_archived_in_another_vault(site):
+    other = _create_other_vault(site)
+    Path(site.keys.pop(0)["key"]).rename(site.keys[0]["key"])
+    before = site.read_files()
+    with pytest.raises(WrongVault):
+        site.archive(vault=other)
+    assert site.read_files() == before
 
 
 def test_another_vault_neither_rotates_nor_exports_nor_certifies(site):
@@ -173,14 +217,14 @@ def test_create_false_accepts_the_vault_that_create_true_has_created(tmp_path):
 def test_an_idle_host_is_called_once(site, monkeypatch):
     site.provision()
     comparisons = []
-    compare = _vault_match.list_unmatched_heads
+    compare = _vault_match.compare_receipts
 
     def record(*arguments):
         comparisons.append(compare(*arguments))
         return comparisons[-1]
 
-    monkeypatch.setattr(_vault_match, "list_unmatched_heads", record)
+    monkeypatch.setattr(_vault_match, "compare_receipts", record)
     site.host.calls.clear()
     assert not site.provision()["changed"]
     assert len(site.host.calls) == 1
-    assert comparisons == [[]], "heads in the reply cost a second call"
+    assert [reply["unmatched_heads"] for reply in comparisons] == [[]], "heads in the reply cost a second call"
