@@ -24,8 +24,12 @@
 
     - name: Read replies, complete changes and write letters
       keyops.lifecycle.recovery_agents:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
-        destroyer_vault: "{{ keyops_destroyer_vault | default(omit) }}"
+        vault: >-
+          {{ keyops_officer_vault if keyops_officer_vault is defined and keyops_vault_of is not defined
+             else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
+        destroyer_vault: >-
+          {{ omit if keyops_destroyer_vault is not defined
+             else lookup('keyops.lifecycle.vault', 'destroyer') if keyops_vault_of is defined else keyops_destroyer_vault }}
         recovery_groups: "{{ __keyops_all_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         letters_dir: "{{ keyops_letters_dir | default(omit) }}"
@@ -41,7 +45,9 @@
 
     - name: Write deposits that are out of date
       keyops.lifecycle.escrow_deposit:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
+        vault: >-
+          {{ keyops_officer_vault if keyops_officer_vault is defined and keyops_vault_of is not defined
+             else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
         recovery_groups: "{{ __keyops_all_groups }}"
         group: "{{ item.key }}"
         dest: "{{ item.value }}"

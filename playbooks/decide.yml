@@ -28,7 +28,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+          - query('ansible.builtin.varnames', '^keyops_vault(_of)?$') | length > 0
           - keyops_purpose | default('') in ['destroy', 'lift_hold', 'protect']
           - >-
             keyops_decision_id is defined or (keyops_reason is defined and keyops_decision_key is defined

@@ -25,7 +25,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+          - query('ansible.builtin.varnames', '^keyops_vault(_of)?$') | length > 0
           - >-
             (keyops_deposit_group is defined and keyops_deposit_file is defined and keyops_deposit_key is defined)
             or (keyops_deposit_receipt is defined and keyops_deposit_receipt_certificate is defined)

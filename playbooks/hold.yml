@@ -25,7 +25,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+          - query('ansible.builtin.varnames', '^keyops_vault(_of)?$') | length > 0
           - keyops_reason is defined
           - keyops_key_owner is defined or keyops_decision_keys is defined
         fail_msg: Set keyops_vault, keyops_reason, and keyops_key_owner or keyops_decision_keys (key IDs).

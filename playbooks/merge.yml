@@ -32,7 +32,9 @@
 
     - name: Merge the signed statements from the copy
       keyops.lifecycle.vault_merge:
-        vault: "{{ keyops_officer_vault if keyops_officer_vault is defined else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}"
+        vault: >-
+          {{ keyops_officer_vault if keyops_officer_vault is defined and keyops_vault_of is not defined
+             else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
         copy: "{{ keyops_vault_copy | default(omit) }}"
         accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         accept_new_vault: "{{ keyops_accept_new_vault | default(omit) }}"

@@ -28,7 +28,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+          - query('ansible.builtin.varnames', '^keyops_vault(_of)?$') | length > 0
           - keyops_recovery_groups | length > 0
         fail_msg: Set keyops_vault, and keyops_recovery_groups for at least one host.
         quiet: true

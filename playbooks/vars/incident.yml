@@ -6,7 +6,7 @@
 # A departure is routine, so it needs only the archiver's login.
 __keyops_officer_vault: >-
   {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=groups['all']) if keyops_departed_owner is defined
-     else keyops_officer_vault if keyops_officer_vault is defined
+     else keyops_officer_vault if keyops_officer_vault is defined and (keyops_vault_of is not defined or inventory_hostname != 'localhost')
      else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
 # Unlike sum, the filter flatten would evaluate every option of every key, and fail for a passphrase that this operator lacks.
 __keyops_all_issuers: >-

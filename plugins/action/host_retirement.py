@@ -29,7 +29,11 @@ class ActionModule(LifecycleAction):
     vault_required = True
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        return run(task, self._read_declared)
+        def read_declared(host: str) -> object:
+            """Return the keys that a host declares for the task's vault."""
+            return [] if task.uses_other_vault(host) else self._read_declared(host)
+
+        return run(task, read_declared)
 
     def _read_declared(self, host: str) -> object:
         """Return the value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""

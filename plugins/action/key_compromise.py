@@ -37,10 +37,14 @@ class ActionModule(LifecycleAction):
         return run(task, self._read_owned_items(task))
 
     def _read_owned_items(self, task: ControllerTask[Options]) -> list[declared_owners.OwnedItem]:
-        """Return the items of all hosts' ``keyops_keys``, or raise OptionError if any cannot be evaluated."""
+        """Return the items of ``keyops_keys`` of the vault's hosts, or raise OptionError if any cannot be evaluated."""
         owned = []
+        other_hosts = []
         for host, variables, _own in iterate_host_variables(task.hosts, self._variables):
             if not variables.get("keyops_keys"):
+                continue
+            if task.uses_other_vault(host):
+                other_hosts.append(host)
                 continue
             scope = VariableScope(self._templar, variables)
             try:
@@ -50,4 +54,9 @@ class ActionModule(LifecycleAction):
                 raise OptionError(
                     f"the owners of the keys of {host} are unknown: {offer(str(error), 'correct')}"
                 ) from None
+        if other_hosts:
+            task.warn(
+                f"{len(other_hosts)} host(s) use another vault, and are not covered. To cover that of "
+                f"{other_hosts[0]}, repeat the command with -e keyops_vault_of={other_hosts[0]}"
+            )
         return owned

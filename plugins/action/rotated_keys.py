@@ -94,6 +94,7 @@ class ActionModule(LifecycleAction):
             list_keys=lambda: self._list_keys(others),
             list_results=lambda: self._list_results(others),
             have_all_answered=self._have_all_answered,
+            uses_other_vault=task.uses_other_vault,
         )
         return rotated_keys.run(task, peers)
 

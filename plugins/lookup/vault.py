@@ -16,6 +16,7 @@ description:
   - Returns the variable C(keyops_vault) with one of its C(logins), for the option C(vault) of a module. The other
     logins are not evaluated.
   - Without C(logins), every duty gets C(keyops_vault) as it is.
+  - On C(localhost), the variable C(keyops_vault_of) may name a host whose variables are used instead.
 options:
   _terms:
     description:
@@ -54,9 +55,10 @@ from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, host_vaults, named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
 class LookupModule(LookupBase):
@@ -77,7 +79,9 @@ class LookupModule(LookupBase):
         return [kwargs["default"]]
 
     def _find_vault(self, duty: str, variables: dict[str, Any], hosts: Iterable[str]) -> object:
-        """Return the current host's vault, or else the one that ``hosts`` share, or None."""
+        """Return the selected or the current host's vault, or else the one that ``hosts`` share, or None."""
+        if host_vaults.SELECTOR in variables and named_hosts.is_controller(variables.get("inventory_hostname")):
+            return self._find_selected_vault(duty, variables)
         try:
             vault = duty_logins.select(VariableScope(self._templar, variables), duty)
         except OptionError:
@@ -93,6 +97,25 @@ class LookupModule(LookupBase):
             return vault
         return self._find_shared_vault(duty, variables, hosts)
 
+    def _find_selected_vault(self, duty: str, variables: dict[str, Any]) -> object:
+        """Return the vault of the host in ``keyops_vault_of``, with its separate login for the duty if it has one."""
+        host = str(VariableScope(self._templar, variables).read(host_vaults.SELECTOR))
+        hosts = variables["groups"]["all"]
+        if host not in hosts:
+            raise OptionError(f"{host_vaults.SELECTOR}: the inventory has no host {host!r}{suggest(host, hosts)}")
+        scope = VariableScope(self._templar, read_host_variables(host, variables))
+        if scope.read(duty_logins.VARIABLE) is None:
+            raise OptionError(f"{host_vaults.SELECTOR}: {host} has no keyops_vault; name a host that has one")
+
+        separate = duty_logins.SEPARATE_VARIABLES.get(duty)
+        if separate is None or scope.read(separate) is None:
+            return duty_logins.select(scope, duty)
+        if host_vaults.read_location(scope, separate) != host_vaults.read_location(scope):
+            raise OptionError(
+                f"{host_vaults.SELECTOR}: {separate} is not the vault of {host}; set it for that host, or with -e"
+            )
+        return duty_logins.read_separate_vault(scope, duty)
+
     def _find_shared_vault(self, duty: str, variables: dict[str, Any], hosts: Iterable[str]) -> object:
         """Return the vault of those hosts that have one, or None. Raise OptionError if they differ."""
         shared_vault = None
@@ -103,6 +126,6 @@ class LookupModule(LookupBase):
             elif vault not in (None, shared_vault):
                 raise OptionError(
                     "the hosts have different values of keyops_vault. Add localhost to the inventory with the one to "
-                    "use, or set it with -e"
+                    "use, or set it with -e, or select a host's with -e keyops_vault_of=HOST"
                 )
         return shared_vault

@@ -37,6 +37,7 @@ class ControllerTask(Generic[OptionsT_co]):
         policy: The option ``policy`` as the user wrote it, or None. Hosts never receive it.
         inventory: The play's inventory sources, as ``-i`` accepts them.
         hosts: The names of all hosts in the inventory.
+        uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
@@ -56,6 +57,7 @@ class ControllerTask(Generic[OptionsT_co]):
     policy: Any = field(default=None, repr=False)
     inventory: tuple[str, ...] = ()
     hosts: Sequence[str] = ()
+    uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

@@ -20,14 +20,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 VARIABLE = "keyops_vault"
 EVERYDAY_DUTIES = ("archiver", "restorer", "auditor")
 #: Duties whose credential is kept in a variable of its own, so that it is present only when it is needed.
-_SEPARATE_VARIABLES = {"migrator": "keyops_officer_vault", "destroyer": "keyops_destroyer_vault"}
+SEPARATE_VARIABLES = {"migrator": "keyops_officer_vault", "destroyer": "keyops_destroyer_vault"}
 #: Where the credential of each other duty belongs.
 _OTHER_LOCATIONS = {
-    **_SEPARATE_VARIABLES,
+    **SEPARATE_VARIABLES,
     "agent": "the agent's own keyops_vault, without logins",
     "issuer": "keyops_issuer.pki.vault",
 }
-_DUTIES = (*EVERYDAY_DUTIES, *_SEPARATE_VARIABLES, "agent")
+_DUTIES = (*EVERYDAY_DUTIES, *SEPARATE_VARIABLES, "agent")
 #: The other options identify the vault, which must be the same for all duties.
 _LOGIN_OPTIONS = (
     "auth_method",
@@ -69,7 +69,7 @@ def select(scope: Scope, duty: str) -> object:
 
     logins = _read_logins(scope, vault["logins"])
     if duty not in EVERYDAY_DUTIES:
-        return _read_separate_vault(scope, duty)
+        return read_separate_vault(scope, duty)
 
     login = _read_login(scope, logins, duty)
     excluded = {"logins", *login}
@@ -120,10 +120,10 @@ def _read_login(scope: Scope, logins: Mapping[str, object], duty: str) -> Mappin
     return login
 
 
-def _read_separate_vault(scope: Scope, duty: str) -> object:
+def read_separate_vault(scope: Scope, duty: str) -> object:
     """Return the vault for a duty that cannot be in ``logins``."""
-    if duty in _SEPARATE_VARIABLES:
-        variable = _SEPARATE_VARIABLES[duty]
+    if duty in SEPARATE_VARIABLES:
+        variable = SEPARATE_VARIABLES[duty]
         vault = scope.read(variable)
         if isinstance(vault, Mapping):
             return scope.evaluate(vault, variable)

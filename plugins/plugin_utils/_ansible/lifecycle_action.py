@@ -58,6 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     id_file,
     validation,
     variable_names,
+    vault_remedies,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
@@ -75,6 +76,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     add_warnings,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
@@ -163,6 +165,7 @@ class LifecycleAction(ModuleRunner):
     _option_warnings: Sequence[str] = ()
     _guard_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
+    _host_vaults: HostVaults | None = None
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
@@ -254,6 +257,7 @@ class LifecycleAction(ModuleRunner):
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()
         inventory = _list_inventory_arguments(self._variables)
+        self._host_vaults = HostVaults(self._templar, self._variables, vault_options.get("vault"))
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
             """Run the task's module on the host and return its reply; ``step`` selects a part of its work.
@@ -295,6 +299,7 @@ class LifecycleAction(ModuleRunner):
             policy=params.get("policy"),
             inventory=inventory,
             hosts=self._variables.get("groups", {}).get("all", ()),
+            uses_other_vault=self._host_vaults.uses_other_vault,
             transport=getattr(self._connection, "transport", ""),
             show=self._show,
             warn=self._warn,
@@ -461,7 +466,10 @@ class LifecycleAction(ModuleRunner):
             warnings += vault.warnings()
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
-        return _remedies.attach(result)
+        result = _remedies.attach(result)
+        if self._host_vaults is None:
+            return result
+        return vault_remedies.redirect(result, self._host_vaults, SELECTOR in self._variables)
 
 
 def _list_inventory_arguments(variables: Mapping[str, Any]) -> tuple[str, ...]:

@@ -12,6 +12,11 @@ from collections.abc import Collection, Iterable
 _CONTROLLER_NAMES = ("localhost", "127.0.0.1", "::1")
 
 
+def is_controller(name: object) -> bool:
+    """Return whether a play over ``localhost`` runs on the host of this name."""
+    return name in _CONTROLLER_NAMES
+
+
 def parse(value: object) -> list[str]:
     """Return the distinct names in a list, or in text that separates them with commas."""
     if value is None:

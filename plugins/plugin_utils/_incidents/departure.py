@@ -54,7 +54,7 @@ class Departure:
     check_mode: bool
 
     def record(self, items: Sequence[OwnedItem], hosts: Collection[str]) -> Outcome:
-        """Record the departure and the reported revocations. ``items`` and ``hosts`` are the whole inventory's."""
+        """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault."""
         known = KnownKeys(self.vault)
         selected = owner_keys.select(known, items, self.owner)
         has_left = bool(departures.find_owners(self.vault, [self.owner]))

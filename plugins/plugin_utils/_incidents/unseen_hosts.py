@@ -5,7 +5,8 @@
 """Refuse a retirement while the vault cannot tell whether another host of the inventory shares the keys.
 
 The vault learns a host's keys when the host is provisioned. Until then, and in a vault that a mistyped path has
-created, the only sign of a copy is the inventory: a copy usually keeps the name of its file.
+created, the only sign of a copy is the inventory: a copy usually keeps the name of its file. Hosts that use another
+vault do not count, because this one never learns their keys.
 """
 
 from __future__ import annotations

@@ -26,6 +26,7 @@ class Peers:
         list_keys: Yields the references of their declared keys.
         list_results: Yields the name and the latest result of rotated_keys of each that has one.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
+        uses_other_vault: Returns whether a host is known to use a different vault.
     """
 
     exist: bool = False
@@ -33,6 +34,7 @@ class Peers:
     list_keys: Callable[[], Iterable[str]] = tuple
     list_results: Callable[[], Iterable[tuple[str, Mapping[str, Any]]]] = tuple
     have_all_answered: Callable[[], bool] = lambda: True
+    uses_other_vault: Callable[[str], bool] = lambda _host: False
 
 
 def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:
@@ -70,7 +72,7 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
 
 
 def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
-    """Return, by key ID, the other hosts that had one of these keys, in use or as an old key, when the play began."""
+    """Return, by key ID, the vault's other hosts that had one of these keys, in use or old, when the play began."""
     using: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
     replaced: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
     for host, result in peers.list_results():
@@ -81,6 +83,11 @@ def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
 
     sharers = {}
     for key_id in key_ids:
-        if using[key_id] or replaced[key_id]:
-            sharers[key_id] = Sharers(tuple(sorted(using[key_id])), tuple(sorted(replaced[key_id] - using[key_id])))
+        holders = sorted(using[key_id] | replaced[key_id])
+        hosts = [host for host in holders if not peers.uses_other_vault(host)]
+        if hosts:
+            sharers[key_id] = Sharers(
+                using=tuple(host for host in hosts if host in using[key_id]),
+                replaced=tuple(host for host in hosts if host not in using[key_id]),
+            )
     return sharers

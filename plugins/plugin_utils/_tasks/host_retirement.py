@@ -87,7 +87,9 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
 
-    states = host_states.read_all(task.vault, [*hosts, *params["other_hosts"]])
+    of_other_vaults = set(filter(task.uses_other_vault, set(params["other_hosts"]).intersection(task.hosts)))
+    other_hosts = [host for host in params["other_hosts"] if host not in of_other_vaults]
+    states = host_states.read_all(task.vault, [*hosts, *other_hosts])
     if params["rebuilt"]:
         return _return_to_service(task, hosts, states)
 

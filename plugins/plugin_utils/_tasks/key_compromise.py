@@ -79,10 +79,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
         host_key_ids, changed = _isolate_host(task, survey, named_key_ids)  # 1, 2
 
     fleet = host_keys.list_in_service(task.vault, params["fleet"])
-    searches = {}
-    if params["found"] is not None:
-        for host in fleet:
-            searches[host] = host_keys.parse_search_result(params["found"].get(host))
+    searches = _read_searches(task, fleet)
 
     unknown = _find_unknown_key_ids(task, survey, named_key_ids, given_certificates, searches)
     key_ids = (named_key_ids - unknown) | host_key_ids
@@ -114,6 +111,23 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
         "left": remaining_steps,
         "lines": lines,
     }
+
+
+def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str]) -> dict[str, SearchResult]:
+    """Return the result of each host's search. The operator may leave out the hosts of other vaults."""
+    found = task.params["found"]
+    if found is None:
+        return {}
+    searches = {}
+    left_out = []
+    for host in fleet:
+        if host not in found and task.uses_other_vault(host):
+            left_out.append(host)
+        else:
+            searches[host] = host_keys.parse_search_result(found.get(host))
+    if left_out:
+        task.warn(f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}")
+    return searches
 
 
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:

@@ -138,6 +138,16 @@ def read_server_options(options: Mapping[str, object], environ: Mapping[str, str
     )
 
 
+def locate_server(options: Mapping[str, object], environ: Mapping[str, str]) -> tuple[str, str, str]:
+    """Return the URL, mount and namespace that identify a vault on a server, from options that need not be valid."""
+    defaults = {"mount": "keyops", **_read_environment(environ)}
+
+    def read(name: str) -> str:
+        return str(options.get(name) or defaults.get(name) or "").strip("/")
+
+    return read("url").lower(), read("mount"), read("namespace")
+
+
 def _read_environment(environ: Mapping[str, str]) -> dict[str, object]:
     """Return the vault options that environment variables set. The first non-empty variable of an option wins."""
     options: dict[str, object] = {}

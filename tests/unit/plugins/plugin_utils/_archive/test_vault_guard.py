@@ -109,10 +109,11 @@ def test_a_missing_key_is_not_replaced_through_another_vault(site, module):
 def test_a_moved_key_is_not_archived_in_another_vault(site):
     other = _create_other_vault(site)
     Path(site.keys.pop(0)["key"]).rename(site.keys[0]["key"])
-    before = site.read_files()
+    before = Path(other["path"]).read_bytes()
     with pytest.raises(WrongVault):
         site.archive(vault=other)
-    assert site.read_files() == before
+    assert Path(other["path"]).read_bytes() == before
+    assert not site.archive()["warnings"]
 
 
 def test_another_vault_neither_rotates_nor_exports_nor_certifies(site):

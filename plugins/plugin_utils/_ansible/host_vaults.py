@@ -1,0 +1,105 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find out which hosts of an inventory use another vault than a task, as with production and staging.
+
+Only the options that locate a vault are evaluated, never a credential. A host counts as using the task's vault unless
+its variables show otherwise, so a doubt never disables a check.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, named_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    evaluate,
+    read_host_variables,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import locate_server
+
+#: The variable that names the host whose vault the playbooks on the controller use.
+SELECTOR = "keyops_vault_of"
+_LOCATING_OPTIONS = ("backend", "path", "url", "mount", "namespace")
+
+#: Equal for all spellings of a vault's path or URL.
+Location = tuple[str, ...]
+
+
+def locate(options: Mapping[str, object]) -> Location:
+    """Return the location of the vault that these options describe. They need not be valid."""
+    if options.get("backend") == "openbao":
+        return locate_server(options, os.environ)
+    path = os.path.expanduser(os.path.expandvars(str(options.get("path"))))
+    return (os.path.realpath(path),)
+
+
+def read_location(scope: VariableScope, variable: str = duty_logins.VARIABLE) -> Location | None:
+    """Return the location of the vault in a host's variable, or None if it is unset or cannot be evaluated."""
+    try:
+        vault = scope.read(variable)
+        if not isinstance(vault, Mapping) or not vault:
+            return None
+        return locate(scope.evaluate({name: vault[name] for name in _LOCATING_OPTIONS if name in vault}, variable))
+    except OptionError:  # the host's own tasks report it
+        return None
+
+
+class HostVaults:
+    """Compares one task's vault with those in the inventory. A host's variables are read when it is first needed."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str, object] | None) -> None:
+        """Prepare to compare the option ``vault`` of the task that has these variables."""
+        self._templar = templar
+        self._variables = variables
+        self._options = vault_options
+        self._host = str(variables.get("inventory_hostname"))
+        self._locations: dict[str, Location | None] = {}
+
+    def uses_other_vault(self, host: str) -> bool:
+        """Return whether a host of the inventory is known to use a different vault than the task."""
+        if not self._options or self._read(host) in (None, self._location):
+            return False
+        return self._is_from_inventory
+
+    def find_selector(self) -> str | None:
+        """Return the value of ``keyops_vault_of`` with which a playbook on the controller uses the task's vault.
+
+        None if the playbook needs none, or if the vault is not from the inventory.
+        """
+        if not self._options or "hostvars" not in self._variables:
+            return None
+        if named_hosts.is_controller(self._host):
+            selected = evaluate(self._templar, self._variables, SELECTOR)
+            return str(selected) if selected else None
+        if self._read(self._host) != self._location:
+            return None
+
+        default = self._read("localhost")
+        if default is None:
+            is_default = not any(map(self.uses_other_vault, self._variables["groups"]["all"]))
+        else:
+            is_default = default == self._location
+        return None if is_default else self._host
+
+    @functools.cached_property
+    def _location(self) -> Location:
+        return locate(self._options or {})
+
+    @functools.cached_property
+    def _is_from_inventory(self) -> bool:
+        """Whether the task's vault is the inventory's. Otherwise the play has set it, perhaps for all hosts."""
+        hosts = self._variables["groups"]["all"] if named_hosts.is_controller(self._host) else [self._host]
+        return any(self._read(host) == self._location for host in hosts)
+
+    def _read(self, host: str) -> Location | None:
+        if host not in self._locations:
+            scope = VariableScope(self._templar, read_host_variables(host, self._variables))
+            self._locations[host] = read_location(scope)
+        return self._locations[host]

@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Make the remedies of a result act on the task's vault, in an inventory that has several.
+
+A playbook that runs on the controller uses the vault of ``localhost``. Followed literally, a remedy for a host of
+another vault would change the wrong one, for example by accepting a rollback there.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
+
+#: The playbooks that remedies name, and that use the vault of localhost.
+_PLAYBOOKS = ("agents", "compromise", "decide", "deposit", "hold", "merge", "protect", "status", "verify_log")
+_INVENTORY_ARGUMENT = r"-i (?:'[^']*'|[^'\s])+ "
+_COMMAND = re.compile(rf"\bansible-playbook (?:{_INVENTORY_ARGUMENT})*keyops\.lifecycle\.(?:{'|'.join(_PLAYBOOKS)})\b")
+
+
+def redirect(result: TaskResult, vaults: HostVaults, is_selected: bool) -> TaskResult:
+    """Return a result with ``keyops_vault_of`` in the remedies and commands that need it.
+
+    Args:
+        is_selected: Whether the user has set that variable for this run.
+    """
+    remedies = result.get("remedies", [])
+    playbooks = sorted({_get_playbook(remedy) for remedy in remedies}.intersection(_PLAYBOOKS))
+    # Few results have such a remedy, so most tasks read no other host's variables.
+    host = vaults.find_selector() if playbooks or is_selected else None
+    if host is None:
+        return result
+
+    argument = f"-e {shlex.quote(f'{SELECTOR}={host}')}"
+    redirected = {name: _extend_commands(value, argument) for name, value in result.items()}
+    if not playbooks:
+        return redirected
+
+    for remedy in redirected["remedies"]:
+        if _get_playbook(remedy) in playbooks:
+            remedy[SELECTOR] = host
+    warning = f"The inventory has several vaults. For that of {host}, run {' and '.join(playbooks)} with {argument}"
+    return add_warnings(redirected, [warning])
+
+
+def _get_playbook(remedy: Mapping[str, str]) -> str:
+    return "agents" if remedy["action"] == "collect_replies" else remedy.get("playbook", "")
+
+
+def _extend_commands(value: Any, argument: str) -> Any:
+    """Return a copy of a part of a result, with an argument added to each command of a playbook on the controller."""
+    if isinstance(value, str) and f"{SELECTOR}=" not in value and _COMMAND.search(value):
+        return _COMMAND.sub(lambda command: f"{command[0]} {argument}", value)
+    if isinstance(value, list):
+        return [_extend_commands(member, argument) for member in value]
+    if isinstance(value, dict):
+        return {name: _extend_commands(member, argument) for name, member in value.items()}
+    return value
