@@ -15,8 +15,9 @@ from pathlib import Path
 
 import pytest
 import yaml
-from guarded import losses, rules
+from guarded import losses, rules, wrong_vaults
 from guarded.bench import Attempt, Bench, read_messages
+from plays.story import Scene
 from simulation.player.modules import load_action
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
@@ -65,6 +66,7 @@ def test_the_action_itself_declares_its_guards(action):
 def test_the_rows_are_the_declared_guards():
     assert _list_declared(guards.GuardedLoss) == losses.ROWS.keys()
     assert _list_declared(guards.PolicyCheck) == rules.ROWS.keys()
+    assert {action for action in ACTIONS if load_action(action).vault_guard} == wrong_vaults.ROWS.keys()
 
 
 def test_only_an_action_that_changes_no_key_takes_a_policy_without_a_check():
@@ -112,6 +114,22 @@ def test_a_violated_rule_stops_the_action(bench, action, guard):
 
     bench.succeed(action, **attempt.options)
     assert attempt.is_done()
+
+
+@pytest.mark.parametrize("action", wrong_vaults.ROWS)
+def test_another_vault_than_the_host_s_is_noticed(bench, action):
+    bench.firm.archive("mail1")
+    options = wrong_vaults.ROWS[action](bench)
+    other = Scene(bench.directory / "other")
+    other.folder.mkdir()
+    other.generate(other.machine("first"), usage="signature")
+
+    result = bench.run(action, {**options, "vault": {"path": str(other.vault_path)}})
+
+    if action in wrong_vaults.ONLY_WARN:
+        assert "in a different vault" in read_messages(result)
+    else:
+        assert result.get("error_class") == "WrongVault", read_messages(result)
 
 
 def _walk_tasks(value: object) -> Iterator[dict]:

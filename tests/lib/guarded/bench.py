@@ -25,6 +25,8 @@ from simulation.player.templating import Variables
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+PASSWORD = "a long password for a test"
+
 
 @functools.cache
 def _enrol(directory: Path) -> dict[str, story.Agent]:
@@ -119,6 +121,18 @@ class Bench:
     def create_vault(self) -> None:
         """Create the vault, with the event of another host."""
         self.firm.scene.generate(self.firm.scene.machine("first"), usage="signature")
+
+    def declare_import(self) -> dict:
+        """Create a directory with another key's PKCS#12 file; return the options with which a task imports it."""
+        source = self.host.folder / "old-archive"
+        source.mkdir(mode=0o700)
+        key = self.directory / "old.key"
+        certificate = self.directory / "old.pem"
+        story.create_key_and_certificate(key, certificate, "old", "EC:P-256", "keyAgreement")
+        files = ("-inkey", key, "-in", certificate, "-out", source / "old.p12")
+        story.openssl("pkcs12", "-export", *files, "-passout", "stdin", stdin=PASSWORD.encode())
+        (source / "list.csv").write_text(f"file,password,owner\nold.p12,{PASSWORD},owner\n")
+        return {"path": str(source), "list": "list.csv", "recovery_groups": self.firm.groups()}
 
     def declare_volume(self) -> dict:
         """Create a LUKS image, and return the options with which a task protects it."""

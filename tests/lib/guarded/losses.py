@@ -84,7 +84,7 @@ def _rotate_token_key(bench: Bench) -> Attempt:
 def _switch_token_key(bench: Bench) -> Attempt:
     """SoftHSM cannot relabel a signing key, so the switch destroys it."""
     item, key_id = _generate_on_token(bench)
-    bench.succeed("private_key", keys=[{**item, **bench.token.key("www.next")}])
+    bench.succeed("private_key", keys=[{**item, **bench.token.key("www.next"), "sealed": False}])
     return Attempt({"keys": [bench.token.key("www")]}, _watch_token(bench, key_id))
 
 

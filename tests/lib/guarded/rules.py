@@ -12,10 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from faults import outside
-from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from guarded.bench import Attempt, Bench
+from guarded.bench import PASSWORD, Attempt, Bench
 
 #: For each rule, a value that the bench's key, certificate or recovery group violates.
 VIOLATED = {
@@ -39,7 +38,6 @@ VIOLATED = {
     "certificate_required_extended_key_usage": ["serverAuth"],
     "certificate_forbidden_extended_key_usage": ["emailProtection"],
 }
-_PASSWORD = "a long password for a test"
 
 
 def _only(rule: str, attempt: Attempt, value: object = None) -> Attempt:
@@ -71,15 +69,8 @@ def _archive(bench: Bench) -> Attempt:
 
 
 def _import(bench: Bench) -> Attempt:
-    source = bench.host.folder / "old-archive"
-    source.mkdir(mode=0o700)
-    story.create_key_and_certificate(bench.key, bench.certificate, "mail", "EC:P-256", "keyAgreement")
-    files = ("-inkey", bench.key, "-in", bench.certificate, "-out", source / "mail.p12")
-    story.openssl("pkcs12", "-export", *files, "-passout", "stdin", stdin=_PASSWORD.encode())
-    (source / "list.csv").write_text(f"file,password,owner\nmail.p12,{_PASSWORD},owner\n")
     bench.create_vault()
-    options = {"path": str(source), "list": "list.csv", "recovery_groups": bench.firm.groups()}
-    return _only("minimum_threshold", Attempt(options, bench.watch_vault("records/")))
+    return _only("minimum_threshold", Attempt(bench.declare_import(), bench.watch_vault("records/")))
 
 
 def _protect_volume(bench: Bench) -> Attempt:
@@ -125,7 +116,7 @@ def _export(bench: Bench) -> Attempt:
     bench.succeed("provisioned_keys", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
     dest = bench.directory / "owner.p12"
     key = {"key": str(bench.key), "certificate": str(bench.certificate)}
-    exports = [{"dest": str(dest), "password": _PASSWORD, "keys": [key]}]
+    exports = [{"dest": str(dest), "password": PASSWORD, "keys": [key]}]
     return Attempt({"exports": exports, "key_owner": "owner"}, dest.exists)
 
 
