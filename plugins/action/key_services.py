@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import g
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import service_reloads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
 
 

@@ -13,8 +13,8 @@ from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
 
 

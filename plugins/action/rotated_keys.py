@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_services
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.

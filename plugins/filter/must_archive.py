@@ -51,7 +51,7 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import required_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 
 
 def must_archive(

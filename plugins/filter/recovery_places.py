@@ -64,7 +64,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 

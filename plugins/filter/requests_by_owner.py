@@ -61,7 +61,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_request_item
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_request_item
 
 
 def requests_by_owner(

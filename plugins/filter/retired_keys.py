@@ -49,7 +49,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_removal_item
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_removal_item
 
 
 def retired_keys(

@@ -48,7 +48,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.derived_items import build_waiting_item
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
 
 
 def waiting_keys(

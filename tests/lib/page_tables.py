@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.

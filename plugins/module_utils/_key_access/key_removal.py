@@ -6,7 +6,7 @@
 1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py).
 2. For a key that may have, the flow asks the controller, which confirms the archive only if the current agents can
    recover it (plugin_utils/_status/removal_check.py). If the task has a vault, the controller must also find no other
-   user of a key on a token (plugin_utils/_keys/token_removal.py).
+   user of a key on a token (plugin_utils/_archive/token_removal.py).
 3. ``authorize`` decides, and returns a ``Permit``.
 4. The functions that destroy take a ``Permit``.
 

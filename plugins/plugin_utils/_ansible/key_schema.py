@@ -4,7 +4,7 @@
 
 """Declare the options of an item of ``keyops_keys``, each with the modules that consume it.
 
-This is the only list of these options. Validation and the selection for each module (_keys/declared_keys.py) read it,
+This is the only list of these options. Validation and the selection for each module (declared_keys.py) read it,
 and tests/lib/page_tables.py generates the roles' argument specs and docs/reference/keys.md from it.
 test_key_schema.py checks that every option reaches each of its consumers.
 

@@ -22,8 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import InstalledCertificate, KeyOptions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+    InstalledCertificate,
+    KeyOptions,
+)
 
 #: A key's options affect the remedy, but not whether its certificate is overdue.
 _ANY_OPTIONS = KeyOptions(key="")

@@ -27,17 +27,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys, key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
     KeyOptions,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import KeyPlan, NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan, NextStep
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}
 _ROTATE = "Run the playbook rotate, and schedule it to run daily."

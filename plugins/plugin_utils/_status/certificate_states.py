@@ -29,8 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
     ObservedKey,
     ObservedKeys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
     InstalledCertificate,
     KeyOptions,

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_removal, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     ending_keys,
@@ -38,7 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     unseen_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey

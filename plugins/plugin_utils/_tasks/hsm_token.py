@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
 
 _Task = ControllerTask[protocol.Options]
 

@@ -69,8 +69,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
 #: The members that are an ErrorRow or None.

@@ -33,13 +33,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     host_claims,
     lost_keys,
     records,
+    token_removal,
     token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows, token_removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.predecessor_plans import only_signs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_rows import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
     CheckedRow,
     get_key_ids,
     get_next_key_id,

@@ -32,10 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import planned_keys, rotation_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.predecessor_plans import is_expendable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys, rotation_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import is_expendable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 

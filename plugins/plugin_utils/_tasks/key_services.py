@@ -30,13 +30,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import isolation, service_outcomes, service_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_outcomes import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
+    isolation,
+    service_outcomes,
+    service_states,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_outcomes import (
     Notification,
     Verdict,
     add_error,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.service_states import State
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import State
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _Task = ControllerTask[protocol.Options]

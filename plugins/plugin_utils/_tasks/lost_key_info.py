@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

@@ -43,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
     signing_register,
+    token_removal,
     token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import require_not_archived
@@ -51,7 +52,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_
     SigningKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 

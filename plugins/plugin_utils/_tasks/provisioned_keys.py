@@ -69,22 +69,22 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
-    due_warnings,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     first_certificates,
     isolation,
     pass_results,
     split_addresses,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass, KeysHeld
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.host_pass import HostPass, KeysHeld
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import (
     HOST_WIDE,
     ErrorClasses,
     IsolatedResult,
     PassResult,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.pass_observations import PassObservations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_observations import PassObservations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     csr,

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     declared_disks,
     slot_notes,
@@ -46,9 +47,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
-    isolation,
-    required_archives,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -58,16 +60,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import (
     rotation_steps,
     rotation_survey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.isolation import PassResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.planned_keys import PlannedKey, depends_on_sharing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_calls import Overtaken, RotationCalls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_inspections import Inspections
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_items import ModuleLists, RotationItems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
+    PlannedKey,
+    depends_on_sharing,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import Overtaken, RotationCalls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import Inspections
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import (
+    ModuleLists,
+    RotationItems,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     disk_keys,
     key_archive,

@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import find_path_to_create, open_vault
 

@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record for the status what provisioning has seen. It takes no further call to a host."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate, key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+    ObservedKey,
+    ObservedKeys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class PassObservations:
+    """What one task of provisioned_keys knows at its end.
+
+    Attributes:
+        certificates: By key reference, the installed certificate and its chain as PEM.
+        service_rows: By key reference, the state of its services before any certificate was installed.
+    """
+
+    params: Options
+    outcome: PassResult
+    certificates: Mapping[str, str]
+    service_rows: Mapping[str, key_services.Row]
+
+    def record(self, vault: Vault | None, host: str, playbook_dir: str) -> list[str]:
+        """Record the keys, and the CAs that have just certified one. Return warnings."""
+        certified = self._list_certified()
+        if any(item["certificate"] for item in self.params["generate"]):
+            warnings = observed_keys.update(vault, host, self._apply)
+        else:  # the role certify only installs certificates
+            new = {key: text for key, text in self.certificates.items() if key in certified}
+            warnings = observed_keys.record_new_certificates(vault, host, new)
+        issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
+        return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
+
+    def _list_certified(self) -> set[str | None]:
+        rows: list[key_certificate.Row] = self.outcome.steps["certified"].get("results", [])
+        return {row["key"] for row in rows if row["changed"]}
+
+    def _apply(self, keys: ObservedKeys) -> None:
+        key_ids = {row["key"]: row["key_id"] for row in self.outcome.steps["generated"].get("results", ())}
+        served = {item["key"] for item in self.params["serve"]}
+        certified = self._list_certified()
+        for item in self.params["generate"]:
+            key = item["key"]
+            if item["state"] != "present" or not item["certificate"] or key.endswith(".next"):
+                continue
+            observed = keys.setdefault(key, ObservedKey())
+            observed.ahead = self.params["ahead"]
+            observed.has_services = key in served
+            if key not in key_ids:
+                continue
+
+            previous = observed.certificate
+            text = self.certificates.get(key, "") if key_ids[key] else ""
+            observed.set_certificate(observed_keys.read_certificate(text, key_ids[key]))
+            row = self.service_rows.get(key)
+            if row and key not in certified:
+                observed.is_pending = bool(row["pending"] or row["error"])
+            elif observed.certificate != previous:
+                observed.is_pending = observed.has_services

@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of certificates that are due for renewal, where the run does not renew them itself."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta, is_revoked: bool = False) -> str | None:
+    """Return why a key's certificate is due, or an empty string if it is not.
+
+    Args:
+        certificates: The certificate and its chain as PEM. If they are unreadable, the result is None.
+    """
+    try:
+        installed = issued.read(certificates)
+        not_before, not_after = installed.validity
+    except (CertificateRefused, FormatError):
+        return None
+
+    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed), is_revoked=is_revoked)
+    host = HostFacts(key_id=installed.facts.key_id, certificate=certificate)
+    plan = key_plans.plan_key(KeyOptions(key), host, VaultFacts(), Criteria(times.now(), ahead))
+    return plan.describe_reasons()
+
+
+def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> set[str]:
+    """Return the keys whose certificate the vault notes as revoked. ``certificates`` has the PEM text by key."""
+    leaves = {}
+    for key, text in certificates.items():
+        with contextlib.suppress(CertificateRefused, FormatError):  # key_certificate reports an unreadable one
+            leaves[key] = issued.read(text).facts.der.hex()
+    return known_revocations.find(leaves, {}, vault)
+
+
+def _find_chain_expiry(installed: issued.IssuedCertificate) -> datetime.datetime | None:
+    """Return when the longest-lived path of the certificate's issuers expires."""
+    if len(installed.parts) == 1:
+        return None
+    expiry = ca_replies.find_chain_expiry(installed.parts)
+    return times.parse(expiry) if expiry else None

@@ -1,0 +1,258 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Plan one key: its state and next step, or the reason why it cannot proceed.
+
+``plan_key`` is pure. rotate and compromise execute its plan, provision warns from it, and the audit reports from it.
+
+- Facts alone determine the plan, so a killed run or a repeated command rotates no key twice: a command names the ID of
+  the key to replace, or a time before which keys were generated.
+- A rotation that has started is finished, even if its reason no longer applies.
+- A key's age comes from its records. Its file's time counts only if it has none.
+- A successor that existed when its key was stolen may have been stolen with it, and is never activated.
+- A key on a token that other hosts use is not replaced, but its certificate is still renewed.
+"""
+
+from __future__ import annotations
+
+import datetime
+import enum
+from dataclasses import dataclass, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    KeyExists,
+    KeyNotFound,
+    KeyopsError,
+    OptionError,
+    RotationRefused,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.due_reasons import Reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+    Criteria,
+    HostFacts,
+    KeyOptions,
+    Successor,
+    VaultFacts,
+)
+
+_SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
+
+
+class NextStep(enum.Enum):
+    """What a rotation does next with a key. The values complete "The key is to be ..."."""
+
+    NONE = "left as it is"
+    CERTIFY = "given a new certificate"
+    DISCARD = "rotated, after its successor is discarded"
+    PREPARE = "rotated"
+    SWITCH = "replaced by its successor"
+    FINISH = "announced to its services"
+
+
+@dataclass(frozen=True)
+class KeyPlan:
+    """The plan of one key.
+
+    Attributes:
+        state: As key_rotation_info documents it.
+        reasons: Why the key or its certificate is due.
+        generated: When the key was generated, if that is known.
+        problem: Why the key cannot proceed, with the remedy. The step is then ``NONE``.
+        is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
+        renews_successor: The successor's certificate is from another issuer than the desired one.
+    """
+
+    state: str
+    step: NextStep = NextStep.NONE
+    reasons: tuple[Reason, ...] = ()
+    generated: datetime.datetime | None = None
+    problem: KeyopsError | None = None
+    warnings: tuple[str, ...] = ()
+    is_urgent: bool = False
+    renews_successor: bool = False
+
+    @property
+    def needs_order(self) -> bool:
+        """Whether a certificate must be ordered even if the key or its successor has a valid one."""
+        return self.step is NextStep.CERTIFY or self.renews_successor
+
+    def describe_reasons(self) -> str:
+        """Return the reasons as one clause."""
+        return "; ".join(reason.text for reason in self.reasons)
+
+
+def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: Criteria) -> KeyPlan:
+    """Return the state and the next step of one key."""
+    if host.key_id is None:
+        return _plan_missing_key(options, host)
+
+    generated = vault.generated or host.file_time
+    banned = _find_ban_time(host, vault, criteria)
+    is_revoked = host.certificate is not None and host.certificate.is_revoked
+    key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
+    if banned:
+        key_reasons.append(Reason("it is banned as compromised"))
+    elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
+        key_reasons.append(Reason("its certificate is revoked"))
+    certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
+    if host.has_other_certificate and not options.can_certify:
+        futility = f"No service can load the two. {_offer_manual_certificate(options)}"
+        certificate_reasons.append(
+            Reason(f"{options.certificate} is the certificate of another key", futility=futility)
+        )
+    has_expired = host.certificate is not None and host.certificate.end <= criteria.now
+    plan = KeyPlan(
+        state="current",
+        reasons=(*key_reasons, *certificate_reasons),
+        generated=generated,
+        is_urgent=has_expired or is_revoked or host.has_other_certificate or banned is not None,
+    )
+
+    if host.is_switched:
+        return replace(plan, state="switched", step=NextStep.FINISH)
+    if vault.token_refusal:
+        can_renew = options.can_certify and not is_revoked
+        if can_renew and any(not reason.futility for reason in certificate_reasons):
+            warning = f"{vault.token_refusal}. Its certificate is renewed instead, as with reuse_key: true"
+            return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
+        return replace(plan, state="shared", problem=vault.token_refusal)
+    if host.successor:
+        return _plan_successor(plan, options, host, host.successor, vault, criteria)
+    if all(reason.futility for reason in plan.reasons):
+        return _plan_without_renewal(plan, options, host)
+    keeps_key = options.reuse_key or host.certificate is None
+    if keeps_key and not key_reasons:
+        return _plan_renewal(plan, options)
+    if not banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
+        return replace(plan, state="shared", problem=_explain_sharing(options, vault))
+    return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
+
+
+def may_split_shared_key(options: KeyOptions, usage: str | None) -> bool:
+    """Return whether the plan depends on the other hosts that decrypt with this key.
+
+    After a rotation, they could not decrypt the data that is encrypted to this host's new key.
+    """
+    return usage not in SIGNING and not options.split_shared
+
+
+def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> datetime.datetime | None:
+    """Return when the key was banned, or None. Check mode stores no ban, so a stolen key then counts as banned now."""
+    if vault.banned is None and host.key_id in criteria.compromised:
+        return criteria.now
+    return vault.banned
+
+
+def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
+    """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
+    if host.is_delivered:
+        return KeyPlan("missing")
+    # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
+    if host.successor is None and host.has_public_files:
+        restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
+        generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
+        remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
+        message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
+        return KeyPlan("missing", problem=KeyNotFound(message))
+    if host.successor is None:
+        return KeyPlan("missing")
+    restore = offer(f"restore {options.key}", "restore_file", path=options.key)
+    generate = offer("generate one with the playbook provision", "run", playbook="provision")
+    problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
+    return KeyPlan(_get_successor_state(host.successor), problem=problem)
+
+
+def _get_successor_state(successor: Successor) -> str:
+    return "waiting" if successor.problem else "ready"
+
+
+def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> KeyPlan:
+    """Plan a key that is not due, or that would gain nothing from a renewal."""
+    messages = [f"{options.key}: {reason.text}. {reason.futility}" for reason in plan.reasons]
+    if plan.is_urgent:
+        return replace(plan, problem=CertificateRefused(". ".join(messages)))
+    if options.certificate and host.certificate is None:
+        remedy = _offer_manual_certificate(options)
+        messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
+    return replace(plan, warnings=tuple(messages))
+
+
+def _offer_manual_certificate(options: KeyOptions) -> str:
+    """Return the remedy for a key without a certificate, for which the run cannot obtain one."""
+    remedy = offer("Install a certificate of this key", "certify", key=options.key)
+    return f"{remedy}, or set request and issuer in keyops_keys"
+
+
+def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
+    """Plan a key that stays, and needs only a certificate."""
+    if options.can_certify:
+        return replace(plan, state="renew", step=NextStep.CERTIFY)
+    remedy = offer("replace its certificate yourself", "certify", key=options.key)
+    problem = OptionError(
+        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or {remedy}"
+    )
+    return replace(plan, state="renew", problem=problem)
+
+
+def _plan_successor(
+    plan: KeyPlan, options: KeyOptions, host: HostFacts, successor: Successor, vault: VaultFacts, criteria: Criteria
+) -> KeyPlan:
+    """Plan a key whose rotation has started."""
+    plan = replace(plan, state=_get_successor_state(successor))
+    objection = _find_objection(options, host, successor, vault, criteria)
+    if objection:
+        warning = f"{options.key}: its successor {successor.key_id} is not used, because {objection}"
+        return replace(plan, step=NextStep.DISCARD, warnings=(warning,))
+    if successor.needs_revocation:
+        return replace(plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use"))
+
+    has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
+    step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH
+    return _unless_obstructed(replace(plan, step=step, renews_successor=has_other_issuer), host)
+
+
+def _find_objection(
+    options: KeyOptions, host: HostFacts, successor: Successor, vault: VaultFacts, criteria: Criteria
+) -> str | None:
+    """Return why a successor must never be activated, or None."""
+    if successor.key_id in criteria.fresh_key_ids or successor.key_id == host.key_id:
+        return None
+    if vault.is_successor_banned or successor.key_id in criteria.compromised:
+        return "it is banned as compromised"
+
+    banned = _find_ban_time(host, vault, criteria)
+    generated = vault.successor_generated or successor.file_time
+    if banned and (generated is None or generated <= banned):
+        return (
+            "it is older than the ban and may have been stolen too. If it has a certificate, add its ID to "
+            "keyops_compromised_keys and run the playbook compromise, which revokes that"
+        )
+    if options.algorithm and successor.algorithm not in (None, options.algorithm):
+        return f"its algorithm is {successor.algorithm}, and {options.algorithm} is wanted"
+    return None
+
+
+def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
+    """Return the plan, without its step if the host would refuse the switch: nothing is spent on such a key."""
+    if host.obstacle is None:
+        return plan
+    return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle))
+
+
+def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
+    """Return the refusal to give this host a decryption key of its own."""
+    remedy = offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
+    if vault.former_hosts:
+        return RotationRefused(
+            f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key. To share again, "
+            f"recover that key to this host ({_SHARING_PAGE}). To give this host its own key, {remedy}"
+        )
+    return RotationRefused(
+        f"{options.key} is also in use on {', '.join(vault.using_hosts)}, and rotating it would give each host its own "
+        f"key. To allow that, {remedy}; otherwise see {_SHARING_PAGE}"
+    )

@@ -1,0 +1,292 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Combine a host's inspection with the vault's facts into one plan per key, for key_rotation_info and rotated_keys."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    key_plans,
+    key_records,
+    predecessor_plans,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    Successor,
+    VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
+        RenewalAdvice,
+    )
+
+
+@dataclass(frozen=True)
+class InspectedKey:
+    """One key before it is planned.
+
+    Attributes:
+        row: The host's validated description.
+        advice: The renewal information of its ACME server; empty without any.
+        sharers: The hosts of the play that have or had the same key, according to their own results.
+        ca_records: The records of the key's issuer, if the controller has them.
+        is_revoked: Whether the key's certificate is known to be revoked; ``plan_all`` finds that out.
+        noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
+    """
+
+    item: KeyItem = field(repr=False)
+    options: KeyOptions
+    row: CheckedRow
+    advice: RenewalAdvice
+    is_delivered: bool = False
+    sharers: Sharers | None = None
+    ca_records: Records | None = None
+    is_revoked: bool = False
+    noted_issuer_id: str | None = None
+
+
+@dataclass(frozen=True)
+class PlannedKey:
+    """One key with its plan, and the plan for its predecessors.
+
+    Attributes:
+        has_record: Whether the vault has an archive record of the key.
+    """
+
+    inspected: InspectedKey
+    plan: KeyPlan
+    old: list[OldKeyRow]
+    warnings: list[str]
+    has_record: bool
+
+    @property
+    def key(self) -> str:
+        """The key's path or URI."""
+        return self.row["key"]
+
+    @property
+    def row(self) -> CheckedRow:
+        """The host's description of the key."""
+        return self.inspected.row
+
+    def build_result_row(self) -> Row:
+        """Return the key's item in the results of key_rotation_info."""
+        row = self.row
+        plan = self.plan
+        problem = row["problem"]
+        if plan.problem and plan.state in ("due", "shared"):
+            problem = str(plan.problem)
+        return {
+            "key": row["key"],
+            "key_id": row["key_id"],
+            "next": row["next"],
+            "next_key_id": row["next_key_id"],
+            "algorithm": row["algorithm"],
+            "usage": row["usage"],
+            "not_after": row["not_after"],
+            "problem": problem,
+            "needs_revocation": _needs_revocation(row),
+            "state": plan.state,
+            "reasons": [reason.text for reason in plan.reasons],
+            "made": times.format_time(plan.generated) if plan.generated else None,
+            "renewal_id": self.inspected.advice.get("renewal_id"),
+            "old": self.old,
+        }
+
+
+def build_options(item: KeyItem) -> KeyOptions:
+    """Return the options of a key to rotate that affect its plan. An issuer's identity implies a CSR."""
+    return KeyOptions(
+        key=item["key"],
+        algorithm=item["algorithm"],
+        certificate=item["certificate"],
+        can_certify=item["issuer_id"] is not None,
+        issuer_id=item["issuer_id"],
+        reuse_key=item["reuse_key"],
+        split_shared=item["split_shared"],
+    )
+
+
+def plan_all(
+    keys: Sequence[InspectedKey], criteria: Criteria, vault: Vault | None, host: str, inventory_hosts: Collection[str]
+) -> list[PlannedKey]:
+    """Read the vault's facts about a host's keys, and plan each key."""
+    records = key_records.read(vault, host, _list_sealed_keys(keys))
+    keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
+    keys = _add_noted_issuers(keys, vault)
+    planned = [_plan(key, records, None, criteria) for key in keys]
+
+    # Other hosts' notes are read only for the few keys whose plan depends on them.
+    to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
+    obstacles = token_removal.find_obstacles(vault, [host], inventory_hosts, to_replace)
+    for index, key in enumerate(planned):
+        if key.key in obstacles:
+            planned[index] = _plan(key.inspected, records, None, criteria, obstacles[key.key].explain_refusal())
+
+    candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
+    if vault is None or not candidates:
+        return planned
+    sharers = shared_keys.find_sharers(vault, host, candidates, inventory_hosts)
+    for index, key in enumerate(planned):
+        if key.row["key_id"] in sharers:
+            planned[index] = _plan(key.inspected, records, sharers[str(key.row["key_id"])], criteria)
+    return planned
+
+
+def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
+    """Return whether a key is due or has a successor. A stolen key is exempt, since check mode stores no ban."""
+    if key.row["key_id"] is None or key.row["key_id"] in criteria.compromised:
+        return False
+    return key.plan.state in ("due", "shared", "waiting", "ready") and key.plan.step is not key_plans.NextStep.DISCARD
+
+
+def depends_on_sharing(key: PlannedKey) -> bool:
+    """Return whether a key is about to get a successor, which it must not if another host decrypts with it."""
+    return key.plan.state == "due" and key_plans.may_split_shared_key(key.inspected.options, key.row["usage"])
+
+
+def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[InspectedKey]:
+    """Return the keys with ``is_revoked`` set."""
+    leaves = {key.row["key"]: key.row["leaf"] for key in keys if key.row["leaf"]}
+    ca_records = {key.row["key"]: key.ca_records for key in keys if key.ca_records}
+    revoked = known_revocations.find(leaves, ca_records, vault)
+    return [replace(key, is_revoked=key.row["key"] in revoked) for key in keys]
+
+
+def _add_noted_issuers(keys: Sequence[InspectedKey], vault: Vault | None) -> Sequence[InspectedKey]:
+    """Return the keys with ``noted_issuer_id`` set."""
+    leaves = {}
+    for key in keys:
+        if key.row["leaf"] and key.options.issuer_id and not key.row["issuer_id"]:
+            leaves[key.row["key"]] = bytes.fromhex(key.row["leaf"])
+    if vault is None or not leaves:
+        return keys
+    issuer_ids = issuer_notes.read(vault, leaves.values())
+    by_key = {key: issuer_ids.get(leaf) for key, leaf in leaves.items()}
+    return [replace(key, noted_issuer_id=by_key.get(key.row["key"])) for key in keys]
+
+
+def _list_sealed_keys(keys: Sequence[InspectedKey]) -> dict[str, str | None]:
+    """Return, for the ID of each key, successor and predecessor, the sealed key that the host's receipt names."""
+    sealed_keys = {}
+    for key in keys:
+        row = key.row
+        for old in row["old"]:
+            sealed_keys[old["key_id"]] = old["archived"]
+        if row["next_key_id"]:
+            sealed_keys[row["next_key_id"]] = row["next_archived"]
+        if row["key_id"]:
+            sealed_keys[row["key_id"]] = row["archived"]
+    return sealed_keys
+
+
+def _plan(
+    key: InspectedKey,
+    records: KeyRecords,
+    sharers: Sharers | None,
+    criteria: Criteria,
+    token_refusal: KeyopsError | None = None,
+) -> PlannedKey:
+    """Plan one key and its predecessors; ``sharers`` are those that the vault knows."""
+    row = key.row
+    key_id = row["key_id"] or ""
+    next_key_id = row["next_key_id"] or ""
+    vault = VaultFacts(
+        generated=records.generation_times.get(key_id),
+        banned=records.ban_times.get(key_id),
+        successor_generated=records.generation_times.get(next_key_id),
+        is_successor_banned=next_key_id in records.ban_times,
+        token_refusal=token_refusal,
+    )
+    sharers = sharers or key.sharers
+    if sharers:
+        vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced)
+
+    plan = key_plans.plan_key(key.options, _build_host_facts(key), vault, criteria)
+    old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
+    warnings = list(plan.warnings)
+    if not key.is_delivered:
+        warnings.extend(predecessor_plans.list_warnings(row, records))
+    return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
+
+
+def _build_host_facts(key: InspectedKey) -> HostFacts:
+    row = key.row
+    certificate = None
+    if row["not_before"] and row["not_after"]:
+        certificate = InstalledCertificate(
+            not_before=times.parse(row["not_before"]),
+            not_after=times.parse(row["not_after"]),
+            chain_not_after=parse_optional_time(row["chain_not_after"]),
+            issuer_id=row["issuer_id"] or key.noted_issuer_id,
+            renew_after=key.advice.get("renew_after"),
+            is_revoked=key.is_revoked,
+        )
+    successor = None
+    if row["next_key_id"]:
+        successor = Successor(
+            key_id=row["next_key_id"],
+            algorithm=row["next_algorithm"],
+            file_time=parse_optional_time(row["next_modified"]),
+            issuer_id=row["next_issuer_id"],
+            problem=row["problem"],
+            needs_revocation=_needs_revocation(row),
+        )
+    return HostFacts(
+        key_id=row["key_id"],
+        algorithm=row["algorithm"],
+        usage=row["usage"],
+        file_time=parse_optional_time(row["modified"]),
+        certificate=certificate,
+        successor=successor,
+        is_switched=row["state"] == "switched",
+        is_delivered=key.is_delivered,
+        has_public_files=row["has_public_files"],
+        has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
+        obstacle=row["obstacle"],
+    )
+
+
+def _needs_revocation(row: CheckedRow) -> bool:
+    return "verdict" in row and row["verdict"].needs_revocation
+
+
+def parse_optional_time(text: str | None) -> datetime.datetime | None:
+    """Parse a UTC time that a host may have left out."""
+    return times.parse(text) if text else None
+
+
+def ask_acme_servers(
+    items: Sequence[KeyItem], rows: Sequence[CheckedRow], now: datetime.datetime
+) -> tuple[Mapping[str, RenewalAdvice], list[str]]:
+    """Return the ACME renewal information (RFC 9773) by key location, and warnings about failed queries."""
+    if not any(item["acme"] for item in items):
+        return {}, []
+    # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+
+    advised_rows, warnings = renewal_information.add_renewal_times(rows, items, now)
+    return {row["key"]: row for row in advised_rows}, warnings

@@ -1,0 +1,169 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Convert the declared keys of rotated_keys into the validated options of the modules that it runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import cached_property
+from typing import Any, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services, private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import Warn
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
+
+#: By module, the argument spec with its option ``keys``.
+_SPECS: dict[str, ArgumentSpec] = {
+    "private_key": _options.NEW_KEYS,
+    "key_archive": {"keys": _options.ARCHIVED_KEYS["keys"]},
+    "csr": _options.CSR_KEYS,
+    "key_certificate": _options.CERTIFIED_KEYS,
+    "key_rotation": _options.ROTATED_KEYS,
+    "key_services": _options.SERVED_KEYS,
+}
+#: By module name, items of that module's option ``keys``.
+ModuleLists = dict[str, list[Any]]
+
+
+class RotationItems:
+    """The keys of one task.
+
+    Attributes:
+        rotated: By key reference, the items of key_rotation for the keys that the task considers.
+        served: By key reference, the items of key_services for those with services, copies or notify tasks.
+        owned: The owners of the keys in ``rotated``.
+    """
+
+    def __init__(self, params: Options, host: str, warn: Warn) -> None:
+        """Validate the declared keys, and select those that the option ``only`` leaves.
+
+        Raises:
+            OptionError: An item is invalid.
+        """
+        self._params = params
+        self._host = host
+        self._warn = warn
+        keys = cast("list[DeclaredKey]", params["keys"])
+        if params["only"]:
+            keys = [item for item in keys if item.get("key") in params["only"]]
+
+        rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
+        served: list[key_services.KeyItem] = self._convert(keys, "key_services")
+        self.rotated = {item["key"]: item for item in rotated}
+        self.served = {item["key"]: item for item in served}
+        if len(self.rotated) != len(rotated):
+            raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
+        self._declared = {item["key"]: item for item in keys if item.get("key") in self.rotated}
+        self.owned = declared_owners.read(host, self._declared.values(), params["key_owner"])
+
+    def _convert(self, keys: list[DeclaredKey], module: str, issuer: object = None) -> list[Any]:
+        """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
+        notifies = self._params["notify_tasks"] is not None
+        selected = declared_keys.select(keys, module, issuer or self._params["issuer"], notifies, self._warn)
+        return self._validate(module, selected)
+
+    def _validate(self, module: str, items: list[dict[str, Any]]) -> list[Any]:
+        if not items:
+            return []
+        params, warnings = validation.read(_SPECS[module], {"keys": items})
+        for warning in warnings:
+            self._warn(warning)
+        return list(params["keys"])
+
+    @cached_property
+    def archive_settings(self) -> dict[str, Any]:
+        """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
+        params = self._params
+        spec = {**_options.RECOVERY_GROUPS, **_options.ARCHIVED_KEYS}
+        given = {
+            "keys": [],
+            "key_owner": params["key_owner"] or self._host,
+            "recovery_groups": params["recovery_groups"],
+            "minimum_threshold": params["minimum_threshold"],
+            "on_refusal": params["on_refusal"],
+            "other_keys": key_locations.list_locations(params["keys"]),
+        }
+        settings, warnings = validation.read(spec, given)
+        for warning in warnings:
+            self._warn(warning)
+        del settings["keys"]
+        return settings
+
+    @property
+    def _renewal_issuer(self) -> object:
+        """The default issuer of renewals. Without one, the user's tasks that certify successors act as one."""
+        tasks = self._params["certify_tasks"]
+        return self._params["issuer"] or ({"tasks": tasks} if tasks else None)
+
+    def get_issuer(self, key: str) -> dict[str, Any] | None:
+        """Return the issuer of a key's successor, if it has one."""
+        return issuers.get_issuer(self._declared[key], self._params["issuer"])
+
+    def can_renew(self, key: str) -> bool:
+        """Return whether a certificate can be obtained for the key itself."""
+        item = self._declared[key]
+        has_path = bool(self.rotated[key]["certificate"])
+        return has_path and "request" in item and bool(item.get("issuer", self._renewal_issuer))
+
+    def is_archived(self, key: str) -> bool:
+        """Return whether a key and its successors are archived."""
+        item = typed.normalize_declared_key(self._declared[key])
+        return bool(self._params["recovery_groups"]) and typed.is_archived(item)
+
+    def list_archive_items(self, algorithms: Mapping[str, str | None]) -> list[Any]:
+        """Return the items of key_archive for the archived keys among these, each with the usage of its algorithm.
+
+        ``algorithms`` has, by key reference, the algorithm of the existing key, which may not be the declared one.
+        """
+        items = self._convert([self._declared[key] for key in algorithms if self.is_archived(key)], "key_archive")
+        return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
+
+    def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
+        """Return the items of key_archive for those of these keys that are archived and get a successor."""
+        algorithms = {key.key: key.row["algorithm"] for key in keys if key.plan.step is not NextStep.CERTIFY}
+        return self.list_archive_items(algorithms)
+
+    def build_lists(self, key: PlannedKey) -> ModuleLists:
+        """Return, by module, the items that certify a key again, or that generate, archive and certify its successor.
+
+        Raises:
+            OptionError: The key's item is invalid for one of these modules.
+        """
+        declared = self._declared[key.key]
+        issuer = self._params["issuer"]
+        lists: ModuleLists = {"private_key": [], "key_archive": [], "key_services": []}
+        if key.plan.step is NextStep.CERTIFY:
+            item = declared
+            issuer = cast("dict[str, Any]", self._renewal_issuer)
+        else:
+            certificate = self.rotated[key.key]["certificate"]
+            item = cast(DeclaredKey, derived_items.build_successor_item(declared, key.row, certificate))
+            lists["private_key"] = self._convert([item], "private_key")
+        if self.is_archived(key.key):
+            lists["key_archive"] = self._convert([item], "key_archive")
+        lists["csr"] = self._convert([item], "csr")
+
+        replaces = key.inspected.advice.get("renewal_id")
+        order = cast(DeclaredKey, {**item, "renew": key.plan.needs_order, "replaces": replaces})
+        lists["key_certificate"] = self._convert([order], "key_certificate", issuer)
+        return lists
+
+    def build_removal_item(self, key: str, old: Mapping[str, Any]) -> private_key.KeyItem:
+        """Return the item of private_key that removes a predecessor or the successor of a key."""
+        item = derived_items.build_removal_item(old, self.rotated[key])
+        validated: list[private_key.KeyItem] = self._validate("private_key", [item])
+        return validated[0]

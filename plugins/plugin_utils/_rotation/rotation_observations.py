@@ -1,0 +1,102 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record for the status what a rotation has seen. It takes no further call to a host."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+    Certificate,
+    ObservedKey,
+    ObservedKeys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
+
+
+def record(state: RotationState) -> list[str]:
+    """Record the keys and CAs as one task of rotated_keys leaves them, and return warnings."""
+    if state.check_mode or state.vault is None:
+        return []
+    warnings = observed_keys.update(state.vault, state.host, partial(_apply, state))
+    if not state.criteria.compromised and (state.progress.is_first or state.prepared):
+        issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
+        warnings += issuer_upkeep.record_dates(issuers, state.vault, state.playbook_dir)
+    return warnings
+
+
+def _apply(state: RotationState, keys: ObservedKeys) -> None:
+    for key in keys.keys() & state.undeclared.keys():
+        text = state.undeclared[key]
+        if text is None:
+            del keys[key]
+        elif text:  # without its item, a keystore cannot be read
+            keys[key].set_certificate(observed_keys.read_certificate(text))
+
+    for declared in state.params["keys"]:
+        if declared.get("state") == "absent":
+            keys.pop(declared["key"], None)
+
+    new_paths = {}
+    for key, item in state.items.rotated.items():
+        outcome = state.progress.of(key).outcome
+        if not item["certificate"] or outcome == "delivered":
+            keys.pop(key, None)
+            continue
+
+        was_known = key in keys
+        if key not in state.inspections.rows:
+            _apply_uninspected(state, key, keys)
+        elif outcome != "overtaken":
+            _apply_inspection(state, key, keys.setdefault(key, ObservedKey()))
+        if key in keys and not was_known:
+            new_paths[key] = item["certificate"]
+
+    if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory
+        managed_keys.record(state.vault, state.host, new_paths)
+
+
+def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> None:
+    """Note that a key which has failed needs a certificate, and that one which the run skips on purpose does not."""
+    if not state.progress.is_first or state.criteria.compromised:
+        return
+    if state.progress.of(key).error:
+        if key.startswith("/"):  # a URI that the host has refused may contain a PIN
+            keys.setdefault(key, ObservedKey())
+    elif key in keys and keys[key].certificate is None:
+        del keys[key]
+
+
+def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> None:
+    observed.certificate = _read_certificate(state.inspections.rows[key])
+    observed.ahead = state.params["ahead"]
+    observed.has_services = key in state.items.served
+
+    requests = state.progress.requests
+    is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served
+    if key in requests.announced or is_renewed:
+        observed.is_pending = True
+    elif key in state.service_rows:
+        row = state.service_rows[key]
+        observed.is_pending = bool(row["pending"] or row["error"])
+    elif not observed.has_services:
+        observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _read_certificate(row: CheckedRow) -> Certificate | None:
+    try:
+        leaf = bytes.fromhex(row["leaf"] or "")
+    except ValueError:
+        return None
+    certificate = observed_keys.read_certificate(pem.write("CERTIFICATE", leaf).decode())
+    if certificate is None:
+        return None
+    return replace(certificate, chain_not_after=row["chain_not_after"] or "")

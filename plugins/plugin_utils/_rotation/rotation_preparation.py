@@ -1,0 +1,227 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The step of rotated_keys that spends: it generates, archives and certifies successors, and renews certificates.
+
+What can be known beforehand is checked first, in check mode too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    IssuerRefused,
+    KeyopsError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+
+#: The modules that call the host, in their order.
+_MODULES = ("private_key", "key_archive", "csr", "key_certificate")
+#: These refusals concern one key for good, so another successor would be archived.
+_LASTING_REFUSALS = ("DestroyedRefused", "FrozenRefused", "SigningCertificateRefused", "SigningRegisterRefused")
+
+
+def prepare(state: RotationState, modules: Modules) -> None:
+    """Prepare the successors, and renew the certificates of the keys that stay.
+
+    A successor that is ready takes part too, since its CSR may have changed in the inventory.
+    """
+    lists = {}
+    for key in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.SWITCH):
+        if state.progress.of(key.key).asked:
+            _evaluate_tasks(state, key)
+        elif key.key not in state.prepared:
+            lists[key.key] = rotation_steps.build_lists(state, key)
+    ready = [key.key for key in state.select(NextStep.SWITCH)]
+    check_before_spending(state, modules, lists, ready)
+    keys = state.list_open(lists)
+    if not keys:
+        return
+
+    planned = [state.planned[key] for key in keys]
+    state.prepared.update(keys)
+    _correct_locations(state, planned)
+    items = _concatenate([lists[key] for key in keys])
+    old_items = state.items.list_outgoing_items(planned)
+
+    state.begin_step(keys, last_module=[module for module in _MODULES if items[module]][-1])
+    rotation_steps.attach_archive_facts(state, old_items, is_stable=True)
+    outcome = modules.provision(items)
+    for result in outcome.steps.values():
+        state.absorb(result)
+    if outcome.fatal:
+        raise HostFailed(outcome.fatal)
+    _record_outcome(state, planned, outcome)
+
+    # If an old key is refused, its successor is the remedy.
+    rotation_steps.archive(state, modules, old_items, skips_refused=True)
+    state.end_step(keys)
+
+
+def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
+    items: ModuleLists = {module: [] for module in (*_MODULES, "key_services")}
+    for key_lists in lists:
+        for module, module_items in key_lists.items():
+            items[module] += module_items
+    return items
+
+
+def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
+    """Stop a key for which the tasks of an earlier round have provided no usable certificate."""
+    if state.is_waiting_for_issuer(key.key) or key.plan.step is NextStep.SWITCH:
+        return
+    problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
+    source = state.params["certify_tasks"] if state.needs_own_tasks(key.key) else "Its issuer"
+    message = f"{source} left no usable certificate: {problem}. The old key stays in use"
+    remedy = offer("Get a valid certificate from the CA and run again", "repeat")
+    state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
+
+
+def check_before_spending(
+    state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()
+) -> None:
+    """Stop the keys whose issuer, recovery groups or task files are known to be unusable.
+
+    Args:
+        ready: The keys whose successors have their certificates.
+    """
+    orders = []
+    owners = {}
+    for key, key_lists in lists.items():
+        # A successor that is ready needs no issuer; key_certificate checks that if its CSR has changed.
+        if key not in ready:
+            for item in key_lists.get("key_certificate", ()):
+                orders.append(item)
+                owners[item["key"]] = key
+    first_orders = [item for item in orders if _is_first_certificate(state, owners[item["key"]])]
+    errors = first_certificates.find_policy_refusals(first_orders, state.policy, state.playbook_dir)
+    errors.update(first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True))
+    errors.update(first_certificates.find_unsupported_keys(orders, _concatenate(list(lists.values()))))
+    state.fail_all(errors, owners)
+
+    _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)
+    notify_tasks = state.params["notify_tasks"]
+    if notify_tasks:
+        _require(state, lists, partial(task_files.check_task_file, notify_tasks, "keyops_rotation_notify"))
+    certify_tasks = state.params["certify_tasks"]
+    if certify_tasks:
+        keys = [key for key in lists if state.needs_own_tasks(key)]
+        _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
+
+
+def _is_first_certificate(state: RotationState, key: str) -> bool:
+    """Return whether a key's successor gets its item's first certificate, outside the response to a compromise.
+
+    key_certificate takes every successor's certificate for a renewal. It decides itself for a key that stays.
+    """
+    planned = state.planned[key]
+    if state.criteria.compromised or planned.plan.step is NextStep.CERTIFY:
+        return False
+    return planned.row["not_after"] is None and planned.row["other_key_id"] is None
+
+
+def _require(state: RotationState, keys: Collection[str], check: Callable[[], None]) -> None:
+    """Run a check that these keys depend on, if there are any, and stop them if it fails."""
+    if not keys:
+        return
+    try:
+        check()
+    except KeyopsError as error:
+        for key in keys:
+            state.progress.fail(key, error)
+
+
+def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> None:
+    """Note where the keys are that the vault still expects at a successor's path, so that none is reported as lost.
+
+    A run that was killed or overtaken between a switch and its notes leaves that, and so does a restored vault.
+    """
+    if state.vault is None:
+        return
+    expected = lost_keys.find_expected_keys(state.vault, state.host, [], state.expected)
+    state.expected = expected.on_host
+    moved = {}
+    for key in planned:
+        locations = {old["key_id"]: old["key"] for old in key.row["old"]}
+        key_id = key.row["key_id"] or ""
+        locations[key_id] = age_locations.locate(key.key, key_id) if key.inspected.item.get("format") else key.key
+        expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
+        if expected_id in locations:
+            moved[locations[expected_id]] = expected_id
+    if moved and state.check_mode:
+        state.expected = {path: key_id for path, key_id in expected.on_host.items() if key_id not in moved.values()}
+    elif moved:
+        state.warnings += lost_keys.record_locations(state.vault, state.host, moved, expected)
+        state.expected = None
+
+
+def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome: PassResult) -> None:
+    """Record which keys have failed or are renewed, and which wait for an issuer's tasks."""
+    progress = state.progress
+    owners = {}
+    for key in planned:
+        owners[key.key] = key.key
+        owners[key.row["next"]] = key.key
+    for location, error in outcome.errors.items():
+        key_location = owners.get(location, location)
+        progress.fail(key_location, error if location == key_location else _explain_barred_successor(location, error))
+    for row in outcome.steps["generated"].get("results", ()):
+        if row["action"] == "created" and row["key_id"]:
+            progress.fresh_key_ids.append(row["key_id"])
+
+    for row in outcome.steps["certified"].get("waiting", ()):
+        key = state.planned[owners[row["key"]]]
+        replaces = key.inspected.advice.get("renewal_id")
+        order = {"declared_key": key.key, "renew": key.plan.needs_order, "replaces": replaces}
+        progress.requests.waiting.append({**row, **order})
+        progress.of(key.key).asked = state.calls.fingerprints[key.key]
+
+    for key in planned:
+        if progress.of(key.key).asked:
+            continue
+        if key.plan.step is NextStep.CERTIFY:
+            state.mark_replaced(key.key, "renewed")
+        elif state.check_mode:
+            _predict_outcome(state, key, outcome)
+
+
+def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
+    """Return a successor's error, with the way out if it shows that this key can never be archived."""
+    if error["class"] not in _LASTING_REFUSALS or reference.is_token(location):
+        return error
+    remedy = offer("move it to another directory", "move_file", path=location)
+    message = f"{error['message'].rstrip('.')}. This is a successor that is not in use yet: {remedy}, and run again"
+    return {"class": error["class"], "message": message}
+
+
+def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult) -> None:
+    """Record in check mode what would become of a key that is being rotated.
+
+    A successor that waits for the operator and keeps its CSR gets no outcome here: its inspection is still valid, so
+    ``rotation_results.request_tasks`` treats it as in a real run.
+    """
+    if key.plan.step is NextStep.SWITCH:
+        state.mark_replaced(key.key, "rotated")
+        return
+    requests = outcome.steps.get("requested", {}).get("results", ())
+    gets_csr = any(row["changed"] for row in requests if row["key"] == key.row["next"])
+    is_prepared = key.row["next_key_id"] is not None and not gets_csr
+    if not (is_prepared and state.needs_operator(key.key)):
+        state.predict_rotation(key.key)

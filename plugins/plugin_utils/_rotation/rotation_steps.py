@@ -1,0 +1,224 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The steps of rotated_keys that switch, finish and remove keys. Each takes the keys whose plans call for it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import build_step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+
+
+def switch(state: RotationState, modules: Modules) -> None:
+    """Activate the successors that are ready, and complete the switches that an earlier run has begun."""
+    planned = [key for key in state.select(NextStep.SWITCH, NextStep.FINISH) if _needs_switch(state, key)]
+    if not planned:
+        return
+    keys = [key.key for key in planned]
+    state.switched.update(keys)
+    archive_items = _list_unrecorded(state, planned)
+    attach_archive_facts(state, archive_items, is_stable=False)
+
+    activated = {key.key for key in planned if key.plan.step is NextStep.SWITCH}
+    for row in _run_rotation(state, modules, keys, "switched"):
+        progress = state.progress.of(row["key"])
+        if row["changed"] and not progress.is_stopped:
+            progress.key_id = row["key_id"]
+            progress.is_served = False
+            progress.is_confirmed = False
+            progress.is_replaced |= row["key"] in activated
+            progress.outcome = "rotated" if state.check_mode else ""
+    _record_certificates(state, modules, archive_items)
+
+
+def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
+    was_announced = key.plan.step is NextStep.FINISH and state.progress.of(key.key).is_served
+    return not (key.key in state.switched or was_announced or state.is_waiting_for_issuer(key.key))
+
+
+def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> list[Any]:
+    """Return the items of key_archive for the keys whose new certificate this task has not itself recorded.
+
+    The declared algorithm and usage may have changed since an earlier run activated a key.
+    """
+    if state.check_mode:
+        return []
+    new_algorithms = {}
+    for key in planned:
+        was_installed = key.key in state.prepared and state.items.get_issuer(key.key) is not None
+        if state.items.rotated[key.key]["certificate"] and not was_installed:
+            is_active = key.plan.step is NextStep.FINISH
+            new_algorithms[key.key] = key.row["algorithm"] if is_active else key.row["next_algorithm"]
+    return state.items.list_archive_items(new_algorithms)
+
+
+def _record_certificates(state: RotationState, modules: Modules, items: Sequence[Any]) -> None:
+    """Add the new certificates to the archive records. A failure does not keep the services from the new key."""
+    active = state.list_open(item["key"] for item in items)
+    if len(active) != len(items):
+        state.calls.take("archive")
+    archive(state, modules, [item for item in items if item["key"] in active], skips_refused=False)
+    for key in active:
+        state.progress.of(key).is_stopped = False
+
+
+def finish(state: RotationState, modules: Modules) -> bool:
+    """Finish the switches that need no notification, or have had it; return whether there were any."""
+    keys = []
+    for planned in state.select(NextStep.FINISH):
+        key = planned.key
+        has_no_audience = key in state.switched and not state.needs_notification(key)
+        if has_no_audience or state.progress.of(key).is_confirmed:
+            keys.append(key)
+    if not keys or state.check_mode:
+        return False
+
+    for row in _run_rotation(state, modules, keys, "announced"):
+        progress = state.progress.of(row["key"])
+        progress.is_confirmed = False
+        progress.is_served = False
+        state.switched.discard(row["key"])
+        if row["changed"]:
+            progress.outcome = "rotated"
+            progress.key_id = row["key_id"]
+            if row["key_id"] not in state.progress.fresh_key_ids:
+                _allow_another_successor(state, row["key"])
+    return True
+
+
+def _allow_another_successor(state: RotationState, key: str) -> None:
+    """Let the run start over for a key whose successor came from an earlier run, and may itself be due by now."""
+    progress = state.progress.of(key)
+    progress.is_replaced = False
+    progress.asked = None
+    state.prepared.discard(key)
+
+
+def _run_rotation(state: RotationState, modules: Modules, keys: Sequence[str], goal: str) -> list[key_rotation.Row]:
+    """Run the module key_rotation with ``state: goal`` for these keys, plan them again, and return its rows."""
+
+    def work(items: Sequence[Any]) -> TaskResult:
+        inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
+        return modules.rotate(items, goal, inspection)
+
+    state.begin_step(keys)
+    rows = state.run_isolated(state.list_items(keys), work)
+    state.end_step(keys)
+    return rows
+
+
+def continue_after_discarding(state: RotationState) -> None:
+    """Make each key whose successor is to be discarded get another, even if its reason no longer applies."""
+    key_ids = {str(key.row["key_id"]) for key in state.select(NextStep.DISCARD)}
+    state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
+
+
+def discard(state: RotationState, modules: Modules) -> None:
+    """Remove the successors that must not be used. A decryption key is archived first, so that it can be removed."""
+    planned = [key for key in state.select(NextStep.DISCARD) if key.key not in state.discarded]
+    if not planned:
+        return
+    keys = [key.key for key in planned]
+    state.discarded.update(keys)
+    state.calls.watch(state.list_items(keys))
+
+    archive_items = []
+    for key in planned:
+        for item in build_lists(state, key).get("key_archive", []):
+            archive_items.append(derived_items.build_outgoing_item(item, key.row["next_algorithm"]))
+    owners = {key.row["next"]: key.key for key in planned}
+    archived = archive(state, modules, archive_items, skips_refused=True, owners=owners)
+    # Check mode seals nothing, so private_key would refuse to remove these keys for lack of an archive.
+    unsealed = {row["key"] for row in archived if state.check_mode and _is_new_archive(row)}
+
+    removals = {}
+    for location in state.list_open(keys):
+        row = state.planned[location].row
+        if row["next"] not in unsealed:
+            removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
+    state.begin_step(keys)
+    _remove(state, modules, removals)
+    state.end_step(keys)
+    if state.check_mode:
+        for location in keys:
+            state.predict_rotation(location)
+
+
+def _is_new_archive(row: key_archive.Row) -> bool:
+    """Return whether key_archive predicts in check mode that it seals a key, rather than only revises its record."""
+    return row["changed"] and row["sealed_key"] is None
+
+
+def retire(state: RotationState, modules: Modules) -> None:
+    """Remove the predecessors that are due for removal and recoverable."""
+    planned = [state.planned[key] for key in state.list_open(state.planned)]
+    state.warnings += modules.keep_unrecoverable(planned)
+    done = {old["key"] for old in state.progress.removed}
+    removals = {}
+    for key in planned:
+        due = [old for old in key.old if old["retire"] and old["key"] not in done]
+        if due:
+            removals[key.key] = due
+    if not removals:
+        return
+
+    state.calls.watch(state.list_items(removals))
+    removed = _remove(state, modules, removals)
+    for due in removals.values():
+        state.progress.removed += [old for old in due if old["key"] in removed]
+
+
+def _remove(state: RotationState, modules: Modules, removals: Mapping[str, Sequence[Mapping[str, Any]]]) -> set[str]:
+    """Remove successors or predecessors, given by the key to which they belong; return the removed locations."""
+    items = []
+    owners = {}
+    for key, rows in removals.items():
+        for row in rows:
+            items.append(state.items.build_removal_item(key, row))
+            owners[row["key"]] = key
+    return {row["key"] for row in state.run_isolated(items, modules.remove, owners) if row["changed"]}
+
+
+def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
+    """Return a key's items for the steps of provisioned_keys; stop the key and return none if they are invalid."""
+    try:
+        return state.items.build_lists(key)
+    except KeyopsError as error:
+        state.progress.fail(key.key, error)
+        return {}
+
+
+def attach_archive_facts(state: RotationState, items: Sequence[Any], is_stable: bool) -> None:
+    """Have the next calls return what ``archive`` needs to know about these items."""
+    if items:
+        step = build_step("key_archive", key_archive.FACTS.name, items, key_archive.FactsRequest(belongs=[]))
+        state.calls.attach("archive", step, is_stable=is_stable)
+
+
+def archive(
+    state: RotationState,
+    modules: Modules,
+    items: Sequence[Any],
+    skips_refused: bool,
+    owners: Mapping[str, str] | None = None,
+) -> list[key_archive.Row]:
+    """Run key_archive with the facts that an earlier call has fetched for exactly these items; return its rows."""
+    facts = state.calls.take_reply("archive")
+
+    def work(some: Sequence[Any]) -> TaskResult:
+        return modules.archive(some, facts if len(some) == len(items) else None, skips_refused)
+
+    return state.run_isolated(items, work, owners)

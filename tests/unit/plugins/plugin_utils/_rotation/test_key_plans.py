@@ -1,0 +1,146 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The plan of one key, from facts alone (docs/reference/rotation.md)."""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import replace
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    Successor,
+    VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep, plan_key
+
+START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+OPTIONS = KeyOptions("/k/www.key", algorithm="ec-p256", certificate="/k/www.pem", can_certify=True)
+
+
+def day(number):
+    return START + datetime.timedelta(days=number)
+
+
+def facts(lifetime=90, chain_days=None, **changed):
+    certificate = InstalledCertificate(START, day(lifetime), day(chain_days) if chain_days else None)
+    return replace(HostFacts("old", "ec-p256", "authentication", START, certificate), **changed)
+
+
+def plan(host, today, options=OPTIONS, vault=None, **criteria):
+    return plan_key(options, host, vault or VaultFacts(), Criteria(day(today), **criteria))
+
+
+@pytest.mark.parametrize(
+    ("lifetime", "due_from", "overdue_from"),
+    [(365, 335, 350), (90, 60, 75), (48, 32, 40), (12, 8, 10), (6, 3, 4.5)],
+)
+def test_due_at_the_shorter_of_ahead_and_a_third_or_half_of_the_lifetime(lifetime, due_from, overdue_from):
+    host = facts(lifetime)
+    assert plan(host, due_from - 0.01).state == "current"
+    assert plan(host, due_from).step is NextStep.PREPARE
+    assert [plan(host, today).reasons[0].is_overdue for today in (overdue_from - 0.01, overdue_from)] == [False, True]
+    assert [plan(host, today).is_urgent for today in (lifetime - 0.01, lifetime)] == [False, True]
+
+
+def test_the_chain_makes_a_key_due_unless_the_issuer_has_no_better_one():
+    host = facts(chain_days=50)
+    assert plan(host, 19).state == "current"
+    assert "in its chain" in plan(host, 20).describe_reasons()
+
+    futile = replace(OPTIONS, issuer_not_after=day(50))
+    assert plan(host, 20, futile).step is NextStep.NONE
+    assert "Renew the CA's certificate" in plan(host, 20, futile).warnings[0]
+    assert "Renew the CA's certificate" in str(plan(host, 50, futile).problem)
+
+
+def test_a_chain_that_the_ca_has_just_sent_is_not_ordered_again_every_day():
+    host = facts(chain_days=24)
+    assert [plan(host, today).step for today in (1, 16)] == [NextStep.NONE, NextStep.PREPARE]
+
+
+def test_the_ca_can_ask_for_renewal():
+    host = facts()
+    host = replace(host, certificate=replace(host.certificate, renew_after=day(5)))
+    assert [plan(host, today).state for today in (4, 5)] == ["current", "due"]
+
+
+def test_a_key_that_stays_gets_only_a_certificate():
+    assert plan(facts(certificate=None), 1).step is NextStep.CERTIFY
+    reusing = replace(OPTIONS, reuse_key=True)
+    assert plan(facts(), 60, reusing).step is NextStep.CERTIFY
+    assert plan(facts(), 60, reusing, key_ids=frozenset({"old"})).step is NextStep.PREPARE
+    assert "lacks request or issuer" in str(plan(facts(), 60, replace(reusing, can_certify=False)).problem)
+
+
+def test_a_key_may_wait_for_a_manual_certificate_but_not_beside_that_of_another_key():
+    manual = replace(OPTIONS, can_certify=False)
+    assert plan(facts(certificate=None), 1, manual).problem is None
+
+    mismatched = facts(certificate=None, has_other_certificate=True)
+    assert "Install a certificate of this key" in str(plan(mismatched, 1, manual).problem)
+    assert plan(mismatched, 1).step is NextStep.CERTIFY
+
+
+def test_records_decide_the_age_and_the_file_only_without_them():
+    touched = facts(file_time=day(20))
+    assert plan(touched, 21, before=day(10)).state == "current"
+    assert plan(touched, 21, vault=VaultFacts(generated=START), before=day(10)).state == "due"
+    assert plan(facts(), 21, vault=VaultFacts(generated=day(20)), before=day(10)).state == "current"
+
+
+@pytest.mark.parametrize(
+    ("generated", "fresh", "step"),
+    [
+        (4, False, NextStep.DISCARD),
+        (5, False, NextStep.DISCARD),
+        (5, True, NextStep.SWITCH),
+        (6, False, NextStep.SWITCH),
+    ],
+)
+def test_only_a_successor_from_after_the_ban_is_used(generated, fresh, step):
+    host = facts(successor=Successor("new", "ec-p256", file_time=day(7)))
+    vault = VaultFacts(banned=day(5), successor_generated=day(generated))
+    assert plan(host, 8, vault=vault, fresh_key_ids=frozenset({"new"} if fresh else ())).step is step
+
+
+def test_a_successor_that_is_banned_or_of_another_algorithm_is_discarded():
+    assert plan(facts(successor=Successor("new", "rsa-2048")), 1).step is NextStep.DISCARD
+    host = facts(successor=Successor("new", "ec-p256"))
+    assert plan(host, 1, vault=VaultFacts(is_successor_banned=True)).step is NextStep.DISCARD
+
+
+def test_a_started_rotation_is_finished_without_a_reason():
+    assert plan(facts(successor=Successor("new", problem="no certificate")), 1).step is NextStep.PREPARE
+    assert plan(facts(successor=Successor("new")), 1).step is NextStep.SWITCH
+    assert plan(facts(is_switched=True), 1).step is NextStep.FINISH
+
+
+@pytest.mark.parametrize("vault", [VaultFacts(using_hosts=("mail2",)), VaultFacts(former_hosts=("mail2",))])
+def test_a_shared_decryption_key_is_split_only_on_request_or_if_it_is_stolen(vault):
+    host = facts(usage="key_agreement")
+    refused = plan(host, 60, vault=vault)
+    assert (refused.state, refused.step) == ("shared", NextStep.NONE) and "mail2" in str(refused.problem)
+    assert plan(host, 60, replace(OPTIONS, split_shared=True), vault).step is NextStep.PREPARE
+    assert plan(host, 60, vault=replace(vault, banned=day(59))).step is NextStep.PREPARE
+    assert plan(facts(), 60, vault=vault).step is NextStep.PREPARE
+
+
+def test_nothing_is_spent_on_a_key_whose_switch_would_be_refused():
+    host = facts(obstacle="everyone can read it; set mode")
+    assert plan(host, 1).problem is None
+    refused = plan(host, 60)
+    assert refused.step is NextStep.NONE and "set mode" in str(refused.problem)
+
+
+def test_a_missing_key_is_never_generated():
+    assert plan(HostFacts(None), 1).state == "missing"
+    orphaned = plan(HostFacts(None, successor=Successor("new")), 1)
+    assert orphaned.step is NextStep.NONE and "there is no key to replace" in str(orphaned.problem)
