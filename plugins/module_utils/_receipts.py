@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 _FORMAT_V1 = "keyops-receipt/1"
 _FORMAT_V2 = "keyops-receipt/2"
@@ -106,9 +107,7 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
 
 def normalize_location(key: str) -> str:
     """Return the canonical form of a key's path. A PKCS#11 URI is returned unchanged."""
-    if not key.startswith("/"):
-        return key
-    return "/" + os.path.normpath(key).lstrip("/")
+    return KeyLocation.parse(key).normal_form
 
 
 def find_expected_keys(receipts: Iterable[Receipt], keys: Sequence[str]) -> dict[str, str]:

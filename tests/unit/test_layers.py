@@ -12,6 +12,7 @@ import graphlib
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,7 @@ HOST_LAYERS = [
     ["_formats"],
     ["_fs"],
     ["_tokens"],
+    ["_stores.capabilities", "_stores.location", "_stores.batches"],
     ["_receipts", "_exports"],
     ["_keys", "_statements"],
     ["_usage", "_sealing", "_disks"],
@@ -43,9 +45,10 @@ HOST_LAYERS = [
     ["_generation"],
     ["_rotation"],
     ["_archiving"],
+    ["_key_recovery"],
+    ["_stores"],
     ["_export"],
     ["_inspection"],
-    ["_key_recovery"],
     ["_data_recovery"],
     ["_vault_match", "_module"],
     ["_tasks"],
@@ -124,6 +127,12 @@ def test_imports_point_one_way() -> None:
         check_imports(path)
 
 
+def find_layer(parts: Sequence[str]) -> str:
+    """Return the layer of a name below module_utils. Some files have another layer than their directory."""
+    file = ".".join(parts[:2])
+    return file if file in RANK else parts[0]
+
+
 def check_imports(path: Path) -> None:
     side = path.relative_to(PLUGINS).parts[0]
     for name in own(path):
@@ -131,8 +140,8 @@ def check_imports(path: Path) -> None:
         if side == "modules":
             assert name.startswith(MODULES_MAY), f"{path}: a module imports its flow only, not {name}"
         if side == "module_utils":
-            here = path.relative_to(PLUGINS / "module_utils").parts[0].removesuffix(".py")
-            layer = name.split(".")[1]
+            here = find_layer(path.relative_to(PLUGINS / "module_utils").with_suffix("").parts)
+            layer = find_layer(name.split(".")[1:])
             assert RANK[layer] <= RANK[here], f"{path}: {here} may not import {layer}"
 
 
@@ -192,7 +201,7 @@ def test_every_layer_is_named_here() -> None:
         for path in (PLUGINS / "module_utils").iterdir()
         if path.name[0] == "_" and path.name != "__pycache__"
     }
-    assert layers == set(RANK)
+    assert layers == {name.partition(".")[0] for name in RANK}
 
 
 def test_archiving_ships_no_opening_code() -> None:

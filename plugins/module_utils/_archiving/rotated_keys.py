@@ -25,6 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+)
 
 _PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
@@ -110,7 +113,7 @@ class _PredecessorFinder:
 
         label = reference.parse(item["key"]).uri.label
         for key_id in replaced_keys.read(self._state_dir, item["key"]):
-            yield uri.rename(item["key"], rotation_files.build_predecessor_name(label, key_id)), key_id
+            yield uri.rename(item["key"], build_predecessor_name(label, key_id)), key_id
 
     def _find_in_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield the path and key ID of each key that rotation left next to this key or in its ``rotation_dir``."""
@@ -126,7 +129,7 @@ class _PredecessorFinder:
                 except KeyopsError as error:
                     self.warnings.append(f"an old key is not archived to the current groups: {error}")
                     continue
-                if facts is not None and path == rotation_files.build_predecessor_name(stem, facts.key_id):
+                if facts is not None and path == build_predecessor_name(stem, facts.key_id):
                     yield path, facts.key_id
 
     def _list_directory(self, directory: str) -> dict[str, list[str]]:

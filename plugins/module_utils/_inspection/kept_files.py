@@ -27,7 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     PUBLIC_FILE,
     KeptFileRow,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -94,7 +96,7 @@ def _is_kept(path: str, facts: CertificateFacts, records: _HostRecords, problems
     """Return whether this collection keeps a certificate or CSR at this path, although it is not in use."""
     if facts.key_id in records.delivered_key_ids:
         return True
-    if path.endswith(rotation_files.build_predecessor_name("", facts.key_id)):
+    if path.endswith(build_predecessor_name("", facts.key_id)):
         return facts.key_id in records.managed_key_ids
 
     directory, _slash, name = path.rpartition("/")

@@ -25,6 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     KeyItem,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.inspected_tokens import TokenInspection
@@ -105,9 +109,9 @@ def _classify(
     name: str, base_name: str, facts: KeyFacts, location: str, state_dir: str, problems: list[str]
 ) -> str | None:
     """Return whether the key with this path or label is a successor or predecessor of the key at ``location``."""
-    if name == rotation_files.build_successor_name(base_name):
+    if name == build_successor_name(base_name):
         return SUCCESSOR if facts.bound_usage else None
-    if name != rotation_files.build_predecessor_name(base_name, facts.key_id):
+    if name != build_predecessor_name(base_name, facts.key_id):
         return None
 
     try:

@@ -15,7 +15,10 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_token import Contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -84,6 +87,6 @@ def _belongs_to(key: TokenObject, key_uri: TokenUri) -> bool:
         return True
     if key_uri.label is None:
         return key_uri.object_id is None
-    successor = rotation_files.build_successor_name(key_uri.label)
-    predecessor = rotation_files.build_predecessor_name(key_uri.label, key.key_id or "")
+    successor = build_successor_name(key_uri.label)
+    predecessor = build_predecessor_name(key_uri.label, key.key_id or "")
     return key.label in (key_uri.label, successor, predecessor)

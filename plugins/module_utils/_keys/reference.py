@@ -15,15 +15,15 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, TOKEN
 
-_SCHEME = "pkcs11:"
 #: A PKCS#12 file, and optionally the name of one of its keys.
 _PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
 
 
 def is_token(text: str) -> bool:
     """Return whether a key reference has the PKCS#11 URI scheme; it may still be malformed."""
-    return text.lower().startswith(_SCHEME)
+    return TOKEN.matches(text)
 
 
 def parse(text: str) -> KeyReference:
@@ -67,7 +67,7 @@ def parse_path(text: str) -> KeyReference:
     # ".." is not resolved, because after a symbolic link it leads to another directory than the text suggests.
     if ".." in text.split("/"):
         raise KeyReferenceError(f"key: {_quote_for_message(text)} contains '..'; write the path without it")
-    return KeyReference(text=text, path="/" + os.path.normpath(text).lstrip("/"))
+    return KeyReference(text=text, path=FILE.normalize(text))
 
 
 def parse_path_and_name(text: str) -> tuple[str, str]:

@@ -45,6 +45,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     switch_files,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption, PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 
 
 class RestoreItem(rotation_files.RotationPaths):
@@ -183,8 +187,8 @@ def _reset_successor(item: RestoreItem) -> None:
 
 
 def _get_next_path(item: RestoreItem, option: FileOption) -> str:
-    return rotation_files.build_successor_name(rotation_files.build_base_path(item, option))
+    return build_successor_name(rotation_files.build_base_path(item, option))
 
 
 def _get_old_path(item: RestoreItem, option: FileOption, pending: PendingSwitch) -> str:
-    return rotation_files.build_predecessor_name(rotation_files.build_base_path(item, option), pending.old_key_id)
+    return build_predecessor_name(rotation_files.build_base_path(item, option), pending.old_key_id)

@@ -21,6 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+)
 
 HOW_TO_REMOVE = (
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
@@ -36,7 +39,7 @@ def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) ->
     replacement_times = replaced_keys.read(state_dir, path)
     for old_path, base_path in rotation_files.list_predecessor_candidates(item):
         facts = _try_read_facts(old_path, item["passphrase"])
-        if facts is None or old_path != rotation_files.build_predecessor_name(base_path, facts.key_id):
+        if facts is None or old_path != build_predecessor_name(base_path, facts.key_id):
             warnings.append(
                 f"{old_path}: it is named like an old key of {path}, but {_explain_mismatch(facts)}; it is left alone"
             )

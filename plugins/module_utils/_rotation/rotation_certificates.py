@@ -33,6 +33,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
@@ -50,7 +54,7 @@ class SwitchItem(KeyItem, total=False):
 
 def get_successor_path(item: KeyItem) -> str:
     """Return the path at which a key rotation expects the new key's certificate; ``item`` has the key's options."""
-    return rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
+    return build_successor_name(rotation_files.build_base_path(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
@@ -85,7 +89,7 @@ def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
 
     csr_file = None
     if item["request"]:
-        csr_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "request"))
+        csr_path = build_successor_name(rotation_files.build_base_path(item, "request"))
         csr_file = certificate_files.read(csr_path)
 
     problem = chain.problem
@@ -156,7 +160,7 @@ def _extract_dh_parameters(certificate_file: CertificateFile | None) -> bytes:
 def copy_attributes_to_successor(item: KeyItem) -> None:
     """Give the successor's certificate and CSR the mode, owner, group and extended attributes of the current ones."""
     for option in switch_files.list_public_file_options(item):
-        next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, option))
+        next_path = build_successor_name(rotation_files.build_base_path(item, option))
         if not _has_challenge_password(next_path):  # the old file may be world-readable
             switch_files.copy_attributes(switch_files.resolve_public_path(item, option), next_path)
 
@@ -258,7 +262,7 @@ def bundle_successor(item: KeyItem, old_key_id: str) -> None:
 
     The old certificate is saved as PEM.
     """
-    next_key_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
+    next_key_path = build_successor_name(rotation_files.build_base_path(item, "key"))
     passphrase = item["passphrase"]
     old_bundle = certificate_files.read(item["key"], passphrase)
     new_chain = certificate_files.read(get_successor_path(item))
@@ -272,9 +276,7 @@ def bundle_successor(item: KeyItem, old_key_id: str) -> None:
         certificates = [certificate.der for certificate in new_chain.certificates]
         content = key_bundles.replace_contents(old_bundle.file.content, new_key.content, certificates, passphrase)
     if old_bundle.certificates:
-        old_certificate_path = rotation_files.build_predecessor_name(
-            rotation_files.build_base_path(item, "certificate"), old_key_id
-        )
+        old_certificate_path = build_predecessor_name(rotation_files.build_base_path(item, "certificate"), old_key_id)
         safe_files.replace(safe_files.NewFile(old_certificate_path, old_bundle.text.encode(), 0o644))
     safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])
 

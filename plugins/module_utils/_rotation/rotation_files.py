@@ -35,6 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonica
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_rotation_base,
+    build_successor_name,
+)
 
 _FORMAT = "keyops-rotation/1"
 _FIELDS = {"key": str, "key_id": str, "old_key_id": str}
@@ -68,19 +73,9 @@ class PendingSwitch:
     old_key_id: str
 
 
-def build_successor_name(path: str) -> str:
-    """Return the path or token label that a rotation's new key, certificate or CSR has until activation."""
-    return f"{path}.next"
-
-
 def is_successor_name(path: str) -> bool:
     """Return whether a path is that of a rotation's new key, certificate or CSR."""
     return path.endswith(build_successor_name(""))
-
-
-def build_predecessor_name(path: str, key_id: str) -> str:
-    """Return the path or token label under which a replaced key, or its certificate or CSR, is kept."""
-    return f"{path}.{key_id[:16]}"
 
 
 def build_staged_path(key: str, rotation_dir: str) -> str:
@@ -103,11 +98,7 @@ def build_base_path(item: KeyPaths, option: FileOption) -> str:
     path = os.path.normpath(get_path(item, option))
     if option == "certificate" and key_bundles.is_requested(item):
         path += ".crt"
-    rotation_dir = item.get("rotation_dir")
-    if not rotation_dir:
-        return path
-    parent, name = os.path.split(path)
-    return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
+    return build_rotation_base(path, item.get("rotation_dir"))
 
 
 def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:

@@ -18,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_l
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_successor_name,
+)
 
 #: In seconds. The holder may be generating many large RSA keys.
 _TIMEOUT = 900.0
@@ -66,7 +69,7 @@ def compute_fingerprint(item: rotation_files.RotationPaths, state_dir: str) -> s
         paths.append(path)
         if os.path.islink(path):
             paths.append(os.path.realpath(path))
-        paths.append(rotation_files.build_successor_name(rotation_files.build_base_path(item, option)))
+        paths.append(build_successor_name(rotation_files.build_base_path(item, option)))
 
     identities = [_describe_identity(path) for path in paths]
     return canonical.hash_bytes("\n".join(identities).encode())

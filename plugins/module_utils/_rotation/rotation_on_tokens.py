@@ -41,6 +41,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     switch_files,
     switch_obstacles,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -168,18 +172,14 @@ def _inspect_key(item: protocol.KeyItem, token: OpenToken | None, state_dir: str
 
     pending = rotation_files.read_pending_switch(state_dir, item["key"])
     current = _find_current_key(token, label, pending)
-    successors = token.list_private_keys(rotation_files.build_successor_name(label))
+    successors = token.list_private_keys(build_successor_name(label))
     successor = successors[0] if successors else None
     if successor is not None and current is not None and successor.key_id == current.key_id:
         successor = None  # an interrupted switch has left this copy
 
     old_keys = []
     for key in token.objects:
-        if (
-            key.kind == "private_key"
-            and key.key_id
-            and key.label == rotation_files.build_predecessor_name(label, key.key_id)
-        ):
+        if key.kind == "private_key" and key.key_id and key.label == build_predecessor_name(label, key.key_id):
             old_keys.append(key)
 
     problem = _find_problem(item, token, current, successor, state_dir)
@@ -312,7 +312,7 @@ def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]
 
     return {
         "key": key.location,
-        "next": uri.rename(key.location, rotation_files.build_successor_name(key.label)),
+        "next": uri.rename(key.location, build_successor_name(key.label)),
         "state": key.state,
         "problem": key.problem,
         "archived": predecessors.read_sealed_key_digest(current, state_dir),
@@ -404,8 +404,8 @@ def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.
     if pending is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
 
-    next_label = rotation_files.build_successor_name(key.label)
-    old_label = rotation_files.build_predecessor_name(key.label, pending.old_key_id)
+    next_label = build_successor_name(key.label)
+    old_label = build_predecessor_name(key.label, pending.old_key_id)
     with key_in_errors(key.location):
         _relabel_key(key, key.token, pending.key_id, next_label, key.label, state_dir)
         _relabel_key(key, key.token, pending.old_key_id, key.label, old_label, state_dir)
@@ -495,7 +495,7 @@ def _build_result_row(
     if pending:
         key_id = pending.key_id
         old_key_id = pending.old_key_id
-        old_label = rotation_files.build_predecessor_name(key.label, old_key_id)
+        old_label = build_predecessor_name(key.label, old_key_id)
         if key.token is not None and _find_pair(key.token, old_key_id, old_label) is not None:
             old_uri = uri.rename(key.location, old_label)
     elif key.current:
@@ -525,7 +525,7 @@ def _finish_rotation(
         return _build_result_row(key, key.state, False)
 
     old_id = key.pending_switch.old_key_id
-    old_label = rotation_files.build_predecessor_name(key.label, old_id)
+    old_label = build_predecessor_name(key.label, old_id)
     _remove_orphaned_public_key(key.token, old_id, old_label)
     pair = _find_pair(key.token, old_id, old_label)
     if pair is not None and not _may_encrypt(pair.private) and key.item["old_keys"] != "keep":

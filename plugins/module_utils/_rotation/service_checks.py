@@ -35,6 +35,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_successor_name,
+)
 
 #: The most keys that are verified at once. A failing check lasts as long as its timeout.
 _MAX_THREADS = 32
@@ -154,7 +157,7 @@ def restore(item: KeyItem, version: str, state_dir: str, warnings: list[str]) ->
         if previous["key_id"] != key.key_id:
             key_restore.restore(item, state_dir)
             if item["certificate"]:
-                path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
+                path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
                 warnings.append(
                     f"{item['key']}: The next rotation installs the rejected certificate again; to order a new one "
                     f"instead, remove {path}"

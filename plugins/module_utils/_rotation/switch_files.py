@@ -20,6 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotatio
     PendingSwitch,
     RotationPaths,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 
 
 def list_public_file_options(item: RotationPaths) -> list[FileOption]:
@@ -85,7 +89,7 @@ def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
         path = resolve_public_path(item, option)
         if os.path.lexists(path):
             rotation_files.create_hard_link(
-                path, rotation_files.build_predecessor_name(rotation_files.build_base_path(item, option), old_key_id)
+                path, build_predecessor_name(rotation_files.build_base_path(item, option), old_key_id)
             )
 
 
@@ -93,23 +97,23 @@ def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
     """Move the successor key's certificate and CSR to their final paths, unless that is done already."""
     for option in list_public_file_options(item):
         base_path = rotation_files.build_base_path(item, option)
-        next_path = rotation_files.build_successor_name(base_path)
+        next_path = build_successor_name(base_path)
         if not os.path.lexists(next_path):
             continue
 
         path = resolve_public_path(item, option)
-        old_path = rotation_files.build_predecessor_name(base_path, old_key_id)
+        old_path = build_predecessor_name(base_path, old_key_id)
         if os.path.lexists(path) and not os.path.lexists(old_path) and not rotation_files.is_same_file(path, next_path):
             rotation_files.create_hard_link(path, old_path)  # an interrupted restore has moved the old file back
         rotation_files.move(next_path, path)
 
     if key_bundles.is_requested(item):
-        safe_files.remove(rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate")))
+        safe_files.remove(build_successor_name(rotation_files.build_base_path(item, "certificate")))
 
 
 def complete_switch(item: RotationPaths, pending: PendingSwitch) -> None:
     """Give the certificate and CSR of an activated key file their final paths, also after an interrupted restore."""
-    next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
+    next_path = build_successor_name(rotation_files.build_base_path(item, "key"))
     if rotation_files.is_same_file(next_path, pending.key):
         rotation_files.move(next_path, pending.key)
     # If the activated key already has a successor of its own, the files with the suffix .next are that key's.

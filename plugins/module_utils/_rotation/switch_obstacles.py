@@ -29,6 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+)
 
 
 def find(item: KeyItem, key_id: str) -> str | None:
@@ -127,7 +130,7 @@ def _check_link_target(item: KeyItem, option: FileOption, target: str, key_id: s
     """Raise FileError unless a symbolic link's target belongs to this key alone, and can be replaced by renaming."""
     link = rotation_files.get_path(item, option)
     base_path = rotation_files.build_base_path(item, option)
-    old_path = rotation_files.build_predecessor_name(base_path, key_id)
+    old_path = build_predecessor_name(base_path, key_id)
 
     file = certificate_files.read(target)
     is_own = file is not None and bool(file.parts) and file.parts[0].key_id == key_id
@@ -149,7 +152,7 @@ def _check_link_target(item: KeyItem, option: FileOption, target: str, key_id: s
 def _check_names(item: KeyItem, option: FileOption, path: str, key_id: str) -> None:
     """Raise FileError if the name under which a file is kept is taken, or a key or certificate has other hard links."""
     base_path = rotation_files.build_base_path(item, option)
-    old_path = rotation_files.build_predecessor_name(base_path, key_id)
+    old_path = build_predecessor_name(base_path, key_id)
     rotation_files.check_reserved_name(path, old_path)
 
     status = os.lstat(path)

@@ -67,6 +67,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     switch_files,
     switch_obstacles,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
 
 
 @dataclass(frozen=True)
@@ -90,7 +94,7 @@ class _ObservedKey:
     @property
     def next_path(self) -> str:
         """The path of the new key file that will replace this key in a rotation."""
-        return rotation_files.build_successor_name(rotation_files.build_base_path(self.item, "key"))
+        return build_successor_name(rotation_files.build_base_path(self.item, "key"))
 
     @property
     def is_age(self) -> bool:
@@ -101,7 +105,7 @@ class _ObservedKey:
         """Return the path at which a replaced key, or its certificate or CSR, is kept."""
         if self.is_age:
             return age_locations.locate(self.path, key_id)
-        return rotation_files.build_predecessor_name(rotation_files.build_base_path(self.item, option), key_id)
+        return build_predecessor_name(rotation_files.build_base_path(self.item, option), key_id)
 
     @property
     def switched(self) -> bool:
@@ -198,7 +202,7 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
             f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
         )
 
-    next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
+    next_path = build_successor_name(rotation_files.build_base_path(item, "key"))
     current = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
     successor = read_facts(next_path, item["passphrase"])
     if (
@@ -228,7 +232,7 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
 
 def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.InspectionRow:
     """Describe for the controller a key in use, the new key that is to replace it, and the old keys it replaced."""
-    stray_path = rotation_files.build_successor_name(key.path)
+    stray_path = build_successor_name(key.path)
     if key.item["rotation_dir"] and os.path.lexists(stray_path):
         warnings.append(
             f"{stray_path}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"

@@ -18,7 +18,9 @@ from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_successor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_holders,
     location_notes,
@@ -108,7 +110,7 @@ def _is_tracked(location: str) -> bool:
     if not reference.is_token(location):
         return False
     attributes = location.partition("?")[0].partition(":")[2].split(";")
-    suffix = rotation_files.build_successor_name("")
+    suffix = build_successor_name("")
     return not any(attribute.startswith("object=") and attribute.endswith(suffix) for attribute in attributes)
 
 

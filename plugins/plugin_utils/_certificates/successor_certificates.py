@@ -29,8 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     build_base_path,
-    build_successor_name,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (

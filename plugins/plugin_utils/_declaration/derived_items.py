@@ -18,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     RotationPaths,
     build_base_path,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     build_successor_name,
 )
 
@@ -144,7 +146,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
         return rotation_files.list_old_public_files(files, key_id)
     public = switch_files.list_public_file_options(files)
     if old["key"].endswith(".next"):
-        return [rotation_files.build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
+        return [build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
     paths = [rotation_files.get_path(files, option) for option in public]
     return [*paths, *item.get("certificates", ())]
 

@@ -20,7 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
@@ -155,7 +157,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
             continue
         location = rotation["key"]
         current = token_keys[location]
-        old_label = rotation_files.build_predecessor_name(reference.parse(location).uri.label, key_id)
+        old_label = build_predecessor_name(reference.parse(location).uri.label, key_id)
         old_key = FoundKey(uri.rename(location, old_label), key_id, is_declared=False, row={})
         old_keys.append(KeyToRemove(old_key, current.declared, current.is_waived))
     return old_keys

@@ -16,6 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_successor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
@@ -78,13 +81,13 @@ def _describe_uncertified(key: PlannedKey) -> UncertifiedKey:
     item = key.inspected.item
     request = ""
     if item["request"]:
-        request = rotation_files.build_successor_name(rotation_files.build_base_path(item, "request"))
+        request = build_successor_name(rotation_files.build_base_path(item, "request"))
     return UncertifiedKey(
         key=key.row["next"],
         key_id=str(key.row["next_key_id"]),
         usage=item["usage"],
         request=request,
-        certificate=rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate")),
+        certificate=build_successor_name(rotation_files.build_base_path(item, "certificate")),
     )
 
 

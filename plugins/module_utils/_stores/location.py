@@ -1,0 +1,203 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Key locations: the kind of store that each belongs to, its normal form, and the names that a rotation derives.
+
+The controller and hosts both use this code. It only classifies and rewrites text; ``_keys/reference.py`` validates a
+location before a host uses it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from urllib.parse import unquote
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
+
+SUCCESSOR_SUFFIX = ".next"
+_ROTATION_SUFFIX = re.compile(r"\.(?:next|[0-9a-f]{16})\Z")
+
+
+def build_successor_name(name: str) -> str:
+    """Return the path or label that a rotation's new key, certificate or CSR has until it is activated."""
+    return name + SUCCESSOR_SUFFIX
+
+
+def build_predecessor_name(name: str, key_id: str) -> str:
+    """Return the path or label under which a replaced key, or its certificate or CSR, is kept."""
+    return f"{name}.{key_id[:16]}"
+
+
+def build_rotation_base(path: str, rotation_dir: str | None) -> str:
+    """Return the path to which a rotation appends its suffixes for this file."""
+    path = os.path.normpath(path)
+    if not rotation_dir:
+        return path
+    parent, name = os.path.split(path)
+    return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
+
+
+@dataclass(frozen=True)
+class StoreKind:
+    """A kind of key store whose locations have the form ``SCHEME:NAME``. A subclass defines another form."""
+
+    name: str
+    capabilities: Capabilities
+
+    def matches(self, text: str) -> bool:
+        """Return whether a location is of this kind; it may still be malformed."""
+        return text.lower().startswith(f"{self.name}:")
+
+    def normalize(self, text: str) -> str:
+        """Return the spelling by which locations are compared and stored."""
+        return text
+
+    def get_file(self, text: str) -> str | None:
+        """Return the path of the file that holds the key, or None if no file does."""
+        return None
+
+    def get_name(self, text: str) -> str:
+        """Return the part of a location that a rotation extends with a suffix."""
+        return text
+
+    def with_name(self, text: str, name: str) -> str:
+        """Return the location with another value for the part that ``get_name`` returns."""
+        return name
+
+    def locate_successor(self, text: str, rotation_dir: str | None) -> str:
+        """Return the location at which a key's successor waits."""
+        return self.with_name(text, build_successor_name(self.get_name(text)))
+
+    def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
+        """Return the location at which a replaced key is kept."""
+        return self.with_name(text, build_predecessor_name(self.get_name(text), key_id))
+
+
+class _Files(StoreKind):
+    """Absolute paths."""
+
+    def matches(self, text: str) -> bool:
+        return True
+
+    def normalize(self, text: str) -> str:
+        if not text.startswith("/"):
+            return text
+        return "/" + os.path.normpath(text).lstrip("/")
+
+    def get_file(self, text: str) -> str | None:
+        return text
+
+    def locate_successor(self, text: str, rotation_dir: str | None) -> str:
+        return build_successor_name(build_rotation_base(text, rotation_dir))
+
+    def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
+        return build_predecessor_name(build_rotation_base(text, rotation_dir), key_id)
+
+
+class _AgeIdentities(_Files):
+    """A path with a suffix that selects an identity. A successor waits in a key file; predecessors stay in the file."""
+
+    def matches(self, text: str) -> bool:
+        return age_locations.is_identity(text)
+
+    def get_file(self, text: str) -> str | None:
+        return age_locations.get_file(text)
+
+    def locate_successor(self, text: str, rotation_dir: str | None) -> str:
+        return super().locate_successor(age_locations.get_file(text), rotation_dir)
+
+    def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
+        return age_locations.locate(self.normalize(text), key_id)
+
+
+class _Tokens(StoreKind):
+    """PKCS#11 URIs (RFC 7512). A rotation extends the label, which is the attribute ``object``."""
+
+    _LABEL = re.compile(r"\A(?i:pkcs11):(?:[^?]*;)?object=([^;?]*)")
+
+    def matches(self, text: str) -> bool:
+        return text.lower().startswith("pkcs11:")
+
+    def get_name(self, text: str) -> str:
+        label = self._LABEL.match(text)
+        return unquote(label[1]) if label else ""
+
+    def with_name(self, text: str, name: str) -> str:
+        # Not at the top: key files need no token code.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+        return uri.rename(text, name)
+
+
+FILE = _Files("file", Capabilities(can_restore_previous_key=True, has_permissions=True, unlocked_by="passphrase"))
+AGE = _AgeIdentities("age", Capabilities(has_permissions=True))
+TOKEN = _Tokens("token", Capabilities(unlocked_by="pin"))
+
+#: A location has the first kind that matches it. Tasks process kinds in this order too, since tokens refuse most often.
+KINDS: list[StoreKind] = [TOKEN, AGE, FILE]
+
+
+@dataclass(frozen=True)
+class KeyLocation:
+    """Where a private key is.
+
+    Attributes:
+        text: The location as it was written. For an age identity it includes the suffix.
+    """
+
+    kind: StoreKind
+    text: str
+
+    @classmethod
+    def parse(cls, text: str) -> KeyLocation:
+        """Classify a location. Text of no other kind counts as a file's path."""
+        kind = next(kind for kind in KINDS if kind.matches(text))
+        return cls(kind, text)
+
+    @classmethod
+    def of_item(cls, item: Mapping[str, object]) -> KeyLocation:
+        """Return the location of the key in use that an item's options ``key`` and ``format`` name."""
+        return cls.parse(age_locations.get_reference(item))
+
+    @property
+    def capabilities(self) -> Capabilities:
+        """What the key's store can do."""
+        return self.kind.capabilities
+
+    @property
+    def normal_form(self) -> str:
+        """The spelling by which locations are compared and stored."""
+        return self.kind.normalize(self.text)
+
+    @property
+    def file(self) -> str | None:
+        """The path of the file that holds the key, or None if no file does."""
+        return self.kind.get_file(self.text)
+
+    @property
+    def is_successor(self) -> bool:
+        """Whether the location is named like a successor's."""
+        return self.kind.get_name(self.text).endswith(SUCCESSOR_SUFFIX)
+
+    @property
+    def without_rotation_suffix(self) -> str:
+        """The location without the suffix of a successor or predecessor, if it has one."""
+        name, count = _ROTATION_SUFFIX.subn("", self.kind.get_name(self.text))
+        return self.kind.with_name(self.text, name) if count else self.text
+
+    def locate_successor(self, rotation_dir: str | None = None) -> str:
+        """Return the location at which this key's successor waits."""
+        return self.kind.locate_successor(self.text, rotation_dir)
+
+    def locate_predecessor(self, key_id: str, rotation_dir: str | None = None) -> str:
+        """Return the location at which a key that this one has replaced is kept."""
+        return self.kind.locate_predecessor(self.text, key_id, rotation_dir)
+
+
+def normalize(text: str) -> str:
+    """Return the normal form of a location."""
+    return KeyLocation.parse(text).normal_form

@@ -1,0 +1,71 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The kinds of key locations, and the names that a rotation derives."""
+
+from __future__ import annotations
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import map_by_kind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, KeyLocation
+
+KEY_ID = "0123456789abcdef" * 4
+QUERY = "?module-path=/lib/object=x.next"
+
+
+@pytest.mark.parametrize(
+    ("text", "kind", "normal_form", "file"),
+    [
+        ("//etc/./tls//www.key", FILE, "/etc/tls/www.key", "//etc/./tls//www.key"),
+        ("/etc//age.txt#age", AGE, "/etc/age.txt#age", "/etc//age.txt"),
+        ("/etc/age.txt#age-0123456789abcdef", AGE, "/etc/age.txt#age-0123456789abcdef", "/etc/age.txt"),
+        (f"pkcs11:object=a{QUERY}", TOKEN, f"pkcs11:object=a{QUERY}", None),
+        ("PKCS11:object=a#age", TOKEN, "PKCS11:object=a#age", None),
+    ],
+)
+def test_a_location_has_one_kind(text, kind, normal_form, file):
+    location = KeyLocation.parse(text)
+    assert (location.kind, location.normal_form, location.file) == (kind, normal_form, file)
+
+
+@pytest.mark.parametrize(
+    ("item", "rotation_dir", "successor", "predecessor"),
+    [
+        ({"key": "/tls/www.key"}, None, "/tls/www.key.next", "/tls/www.key.0123456789abcdef"),
+        ({"key": "/tls/www.key"}, "/old/", "/old/tls_www.key.next", "/old/tls_www.key.0123456789abcdef"),
+        ({"key": "/age.txt", "format": "age"}, None, "/age.txt.next", "/age.txt#age-0123456789abcdef"),
+        (
+            {"key": f"pkcs11:token=t;object=a%20b;type=private{QUERY}"},
+            "/old",
+            f"pkcs11:token=t;object=a%20b.next;type=private{QUERY}",
+            f"pkcs11:token=t;object=a%20b.0123456789abcdef;type=private{QUERY}",
+        ),
+    ],
+)
+def test_names_of_successor_and_predecessor(item, rotation_dir, successor, predecessor):
+    location = KeyLocation.of_item(item)
+    assert location.locate_successor(rotation_dir) == successor
+    assert location.locate_predecessor(KEY_ID, rotation_dir) == predecessor
+    assert KeyLocation.parse(successor).is_successor
+    assert not location.is_successor
+
+
+@pytest.mark.parametrize("text", ["/www.next/key", f"pkcs11:token=t.next;object=a{QUERY}"])
+def test_only_the_name_has_a_rotation_suffix(text):
+    location = KeyLocation.parse(text)
+    for derived in (text, location.locate_successor(), location.locate_predecessor(KEY_ID)):
+        assert KeyLocation.parse(derived).without_rotation_suffix == text
+
+
+def test_tokens_come_first_and_results_keep_the_order_of_the_items():
+    batches = []
+
+    def work(_kind, batch):
+        batches.append(batch)
+        return [text.upper() for text in batch]
+
+    results = map_by_kind(["/a", "pkcs11:b", "/c"], lambda text: KeyLocation.parse(text).kind, work)
+    assert batches == [["pkcs11:b"], ["/a", "/c"]]
+    assert results == ["/A", "PKCS11:B", "/C"]
