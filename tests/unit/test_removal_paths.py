@@ -97,7 +97,7 @@ SAFE = {
         "DestinationTokens.write": "fragments, and the new copy of a key whose source still exists"
     },
     "module_utils/_tasks/key_export.py": {"_write": NO_KEY},
-    "module_utils/_generation/keys_on_tokens.py": {
+    "module_utils/_stores/tokens/generation.py": {
         "TokenStorage._check_labels": NEW_OBJECT,
         "TokenStorage._find_replaced": STATE,
         "TokenStorage._clean_up_killed_runs": (

@@ -122,7 +122,7 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
     if not token_keys:
         return None
     # Not at the top: key files do not need the token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.token_csrs import TokenKeys
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.signing import TokenKeys
 
     return stack.enter_context(TokenKeys(token_keys, state_dir, task.check_mode))
 

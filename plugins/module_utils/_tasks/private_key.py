@@ -35,11 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
     decide,
     read_key_specs,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import FileStorage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.generation import FileStorage
 
 _Item = TypeVar("_Item", KeySpec, PlannedAction)
 _Result = TypeVar("_Result")
@@ -194,7 +194,7 @@ class _KeyStorages:
         self.age = None
         if any(spec.is_age for spec in specs):
             # Not at the top: most hosts have no age identities.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_age_files import (
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.generation import (
                 AgeStorage,
             )
 
@@ -203,7 +203,7 @@ class _KeyStorages:
         on_tokens = [spec for spec in specs if spec.token is not None]
         if on_tokens:
             # Not at the top: key files need no token code.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_on_tokens import (
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation import (
                 TokenStorage,
             )
 

@@ -25,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
     certificate_restore,
     uninstalled_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.token_csrs import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileError,
@@ -38,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.signing import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (

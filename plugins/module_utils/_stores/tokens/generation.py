@@ -34,7 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
     ExistingKey,
@@ -53,6 +52,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import toke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+    generation_checks as token_key_checks,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair

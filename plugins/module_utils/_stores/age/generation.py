@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
     KeySpec,
     PlannedAction,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import FileStorage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.generation import FileStorage
 
 
 class AgeStorage(FileStorage):
