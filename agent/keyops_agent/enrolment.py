@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any, cast
 
 import yaml
-from cryptography import x509
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, keys_of_agent
@@ -250,7 +250,7 @@ def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> 
     Raises:
         OptionError: A CA has issued the current certificates.
     """
-    signing_certificate = x509.load_der_x509_certificate(agent_dir.read_certificate("signing"))
+    signing_certificate = x509_loading.load_certificate(agent_dir.read_certificate("signing"))
     if signing_certificate.issuer != signing_certificate.subject:
         raise OptionError(f"a CA issued your certificates: put its new ones into {agent_dir.path}, and run enrol again")
 
@@ -287,7 +287,7 @@ def check_keys(agent_dir: AgentDirectory, options: AgentKeyOptions) -> None:
         }
         for kind, try_key in trials.items():
             if kind in agent_dir.keys:
-                certificate = x509.load_der_x509_certificate(agent_dir.read_certificate(kind))
+                certificate = x509_loading.load_certificate(agent_dir.read_certificate(kind))
                 try_key(f"{kind}_key", certificate, getattr(keys, f"{kind}_key"))
 
         if keys.load_post_quantum_key and "post_quantum" in agent_dir.keys:

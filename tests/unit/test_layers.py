@@ -10,6 +10,7 @@ import ast
 import functools
 import graphlib
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -235,3 +236,14 @@ def test_names_of_an_earlier_release_lead_to_modules() -> None:
     for entry in routing["modules"].values():
         name = entry["redirect"].removeprefix("keyops.lifecycle.")
         assert (PLUGINS / "modules" / f"{name}.py").exists()
+
+
+def find_files_with(pattern: str) -> set[str]:
+    """Return the names of the collection's and the agent's source files that match a regular expression."""
+    sources = [*files(), *(PLUGINS.parent / "agent" / "keyops_agent").glob("*.py")]
+    return {path.name for path in sources if re.search(pattern, path.read_text())}
+
+
+def test_only_the_loader_loads_certificates() -> None:
+    assert find_files_with(r"load_(der|pem)_x509_certificate") == {"x509_loading.py"}
+    assert find_files_with(r"\bInvalidVersion\b") == {"x509_loading.py", "crl_import.py"}  # CRLs have versions too

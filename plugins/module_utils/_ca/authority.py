@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
@@ -314,16 +314,17 @@ def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
     try:
         parsed = certificate_reading.parse(content, "certificate")
         chain_facts = [facts for facts in parsed if facts.kind == certificate_parts.CERTIFICATE]
-        chain = tuple(x509.load_der_x509_certificate(facts.der) for facts in chain_facts)
-        for certificate, facts in zip(chain, chain_facts):
-            constraints = _get_extension(certificate, x509.BasicConstraints)
-            may_sign_certificates = not facts.key_usage or "keyCertSign" in facts.key_usage
-            if not constraints or not constraints.ca or not may_sign_certificates:
-                raise OptionError(
-                    f"certificate: {certificate.subject.rfc4514_string()} is not a CA certificate that may sign "
-                    "certificates; give the CA's own certificate, followed by its issuers"
-                )
-    except (FormatError, ValueError, UnsupportedAlgorithm, x509.DuplicateExtension) as error:
+        chain = tuple(x509_loading.load_certificate(facts.der) for facts in chain_facts)
+        with x509_loading.translate_errors():
+            for certificate, facts in zip(chain, chain_facts):
+                constraints = _get_extension(certificate, x509.BasicConstraints)
+                may_sign_certificates = not facts.key_usage or "keyCertSign" in facts.key_usage
+                if not constraints or not constraints.ca or not may_sign_certificates:
+                    raise OptionError(
+                        f"certificate: {certificate.subject.rfc4514_string()} is not a CA certificate that may sign "
+                        "certificates; give the CA's own certificate, followed by its issuers"
+                    )
+    except FormatError as error:
         raise OptionError(f"certificate: it cannot be read: {error}") from error
 
     if not chain:

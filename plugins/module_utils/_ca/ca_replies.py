@@ -14,13 +14,8 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    ber,
-    certificate_parts,
-    der,
-    pem,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, certificate_parts, der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -223,14 +218,12 @@ def _has_identifier(issuer: _Candidate, certificate: _Candidate) -> bool:
 
 def _has_signed(issuer: _Candidate, certificate: _Candidate) -> bool:
     # Not at the top: loading x509 takes about 50 ms per call, and the names are rarely ambiguous.
-    from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
-
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
     try:
-        signed = x509.load_der_x509_certificate(certificate.facts.der)
-        issuer_key = x509.load_der_x509_certificate(issuer.facts.der).public_key()
-        return certificate_signature.is_signed_by(signed, issuer_key)
-    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):  # an extra certificate may be of any kind
+        with x509_loading.translate_errors():
+            signed = x509_loading.load_certificate(certificate.facts.der)
+            issuer_key = x509_loading.load_certificate(issuer.facts.der).public_key()
+            return certificate_signature.is_signed_by(signed, issuer_key)
+    except FormatError:  # an extra certificate may be of any kind
         return False

@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterable, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority, get_utc_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
@@ -85,8 +85,8 @@ def explain(records: Records, certificates: Sequence[x509.Certificate], ca_direc
 def _parse(text: bytes) -> x509.Certificate | None:
     """Return a PEM certificate, or None if it is malformed: a note that cannot be verified must not stop the CA."""
     try:
-        return x509.load_der_x509_certificate(pem.read_contents(text, pem.CERTIFICATE)[0])
-    except (FormatError, ValueError, x509.InvalidVersion):
+        return x509_loading.load_certificate(pem.read_contents(text, pem.CERTIFICATE)[0])
+    except FormatError:
         return None
 
 

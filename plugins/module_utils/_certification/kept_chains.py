@@ -8,15 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    record_missing_library(error)
 
 
 def complete_chain(new_ders: Sequence[bytes], old_ders: Sequence[bytes]) -> list[bytes]:
@@ -44,11 +39,12 @@ def complete_chain(new_ders: Sequence[bytes], old_ders: Sequence[bytes]) -> list
 def _has_issued(issuer_der: bytes, leaf_der: bytes) -> bool:
     """Return whether one certificate's subject and key have issued another key's certificate."""
     try:
-        issuer = x509.load_der_x509_certificate(issuer_der)
-        leaf = x509.load_der_x509_certificate(leaf_der)
-        if issuer.subject != leaf.issuer:
-            return False
-    except (ValueError, x509.InvalidVersion):  # an old file may hold any kind of certificate
+        issuer = x509_loading.load_certificate(issuer_der)
+        leaf = x509_loading.load_certificate(leaf_der)
+        with x509_loading.translate_errors():
+            if issuer.subject != leaf.issuer:
+                return False
+    except FormatError:  # an old file may hold any kind of certificate
         return False
 
     # A self-signed certificate also verifies its own renewal, but is not its chain.

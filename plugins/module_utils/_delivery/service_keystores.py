@@ -17,11 +17,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
     KeyUnreadable,
     OptionError,
     WrongPassphrase,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
@@ -121,9 +123,10 @@ def _extract_chain(
 
 def _read_subject_and_issuer(der: bytes) -> tuple[x509.Name, x509.Name]:
     try:
-        certificate = x509.load_der_x509_certificate(der)
-        return certificate.subject, certificate.issuer
-    except ValueError as error:
+        certificate = x509_loading.load_certificate(der)
+        with x509_loading.translate_errors():
+            return certificate.subject, certificate.issuer
+    except FormatError as error:
         raise KeyUnreadable("a certificate in the keystore is damaged") from error
 
 

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
@@ -295,7 +296,7 @@ def _build_default_name(source: SourceKey) -> str:
     """Return a key's default friendly name: its certificate's common name, or else its file name without extension."""
     name = os.path.splitext(os.path.basename(source.item["key"]))[0]
     if source.certificate:
-        subject = x509.load_der_x509_certificate(source.certificate).subject
+        subject = x509_loading.load_certificate(source.certificate).subject
         common_names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
         if common_names:
             name = str(common_names[0].value)

@@ -16,22 +16,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
     OptionError,
     UnknownUsageRefused,
     UsageConflictRefused,
-    record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import ProposedRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, eligibility, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    record_missing_library(error)
 
 _EMAIL_ADDRESS_ATTRIBUTE = "1.2.840.113549.1.9.1="
 _DUAL_USE_REMEDY = "use one key per usage (docs/reference/usage.md)"
@@ -144,22 +140,15 @@ def derive_csr_options(certificate: CertificateFacts, usage: str, key: KeyFacts)
     }
 
     try:
-        with warnings.catch_warnings():
+        with x509_loading.translate_errors(), warnings.catch_warnings():
             # cryptography warns about nonconforming certificates; the comparison below decides.
             warnings.simplefilter("ignore")
-            parsed = x509.load_der_x509_certificate(certificate.der)
+            parsed = x509_loading.load_certificate(certificate.der)
             options["subject_alt_name"] = list(csr_profiles.list_alt_names(parsed))
             csr_spec = csr_profiles.build_desired_content(options, usage, key.key_id, key.algorithm)
             if csr_spec.subject != parsed.subject:
                 raise OptionError("subject: it cannot be written as text")
-    except (
-        OptionError,
-        ValueError,
-        TypeError,
-        x509.InvalidVersion,
-        x509.DuplicateExtension,
-        x509.UnsupportedGeneralNameType,
-    ) as error:
+    except (OptionError, FormatError) as error:
         raise OptionError(f"a CSR cannot be derived from its certificate ({error}); write request by hand") from error
 
     proposed: ProposedRequest = {}

@@ -9,6 +9,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
@@ -75,5 +76,5 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
     signature = key.sign(content.whole, *arguments)
     signed = der.write(der.SEQUENCE, content.whole, algorithm.whole, der.write_bits(signature))
     if isinstance(builder, x509.CertificateBuilder):
-        return x509.load_der_x509_certificate(signed)
+        return x509_loading.load_certificate(signed)
     return x509.load_der_x509_crl(signed)

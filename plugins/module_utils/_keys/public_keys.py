@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SignatureInvalid,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 
 try:
@@ -48,29 +48,24 @@ def load_from_certificate(certificate: bytes) -> Any:
         FormatError: The certificate is malformed, or ``load`` refuses its key.
     """
     # Let the library reject a malformed certificate before its key is used.
-    with _as_format_error() as x509:
-        x509.load_der_x509_certificate(certificate)
+    with _refuse_unreadable():
+        x509_loading.load_certificate(certificate)
     return load(identity.public_key_of_certificate(certificate))
 
 
 def read_subject(certificate: bytes) -> str:
     """Return a DER certificate's subject as an RFC 4514 string; raise FormatError if it is malformed."""
-    with _as_format_error() as x509:
-        return str(x509.load_der_x509_certificate(certificate).subject.rfc4514_string())
+    with _refuse_unreadable():
+        return str(x509_loading.load_certificate(certificate).subject.rfc4514_string())
 
 
 @contextlib.contextmanager
-def _as_format_error() -> Iterator[Any]:
-    """Yield cryptography's x509 module, and translate its certificate errors to FormatError.
-
-    Its errors for malformed certificates, versions, curves and explicit curves have no common base class.
-    """
-    # Imported lazily: hosts that only generate keys do not need X.509.
-    from cryptography import x509
-
+def _refuse_unreadable() -> Iterator[None]:
+    """Replace the library's message about a malformed certificate with one that is the same on every version."""
     try:
-        yield x509
-    except (ValueError, TypeError, NotImplementedError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
+        with x509_loading.translate_errors():
+            yield
+    except FormatError as error:
         raise FormatError("the certificate cannot be read") from error
 
 

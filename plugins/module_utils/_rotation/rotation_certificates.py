@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
@@ -293,14 +294,13 @@ def _warn_of_dropped_names(item: KeyItem) -> list[str]:
         return []
 
     # Not at the top: most certificates keep their names.
-    from cryptography import x509
-
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import list_alt_names
 
     try:
-        old_names = set(list_alt_names(x509.load_der_x509_certificate(old.certificates[0].der)))
-        new_names = set(list_alt_names(x509.load_der_x509_certificate(new.certificates[0].der)))
-    except (ValueError, FormatError, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        with x509_loading.translate_errors():
+            old_names = set(list_alt_names(x509_loading.load_certificate(old.certificates[0].der)))
+            new_names = set(list_alt_names(x509_loading.load_certificate(new.certificates[0].der)))
+    except FormatError:
         return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
 
     new_hosts = {name.lower() for name in new_names if name.startswith("DNS:")}

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
@@ -54,11 +55,11 @@ def read_certificate(
     except FormatError as error:
         raise OptionError(f"{option}: must hold one PEM certificate and no other block; {error}") from error
     try:
-        certificate = x509.load_der_x509_certificate(content)
+        certificate = x509_loading.load_certificate(content)
         encoded: bytes = certificate.public_bytes(serialization.Encoding.DER)
         if load_key:
             public_keys.load_from_certificate(encoded)
-    except (ValueError, TypeError, FormatError, x509.InvalidVersion) as error:
+    except FormatError as error:
         raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
     if now and now < get_validity_time(certificate, "not_valid_before"):
         raise OptionError(f"{option}: is not valid yet; check this machine's clock, or wait")
@@ -81,9 +82,9 @@ def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:
     for number, text in enumerate(texts):
         try:
             for content in pem.read_contents(text, pem.CERTIFICATE):
-                certificate = x509.load_der_x509_certificate(content)
+                certificate = x509_loading.load_certificate(content)
                 certificates.append(certificate.public_bytes(serialization.Encoding.DER))
-        except (FormatError, ValueError, TypeError, x509.InvalidVersion) as error:
+        except FormatError as error:
             raise OptionError(f"{option}[{number}]: contains no readable certificate; {error}") from error
     return certificates
 
@@ -158,10 +159,8 @@ def check_can_sign(certificate: bytes, option: str) -> None:
 def _read_key_usage(certificate: bytes, option: str) -> x509.KeyUsage | None:
     """Return a DER certificate's key usage extension, or None; ``option`` prefixes error messages."""
     try:
-        return x509.load_der_x509_certificate(certificate).extensions.get_extension_for_class(x509.KeyUsage).value
-    except x509.ExtensionNotFound:
-        return None
-    except (ValueError, x509.DuplicateExtension) as error:
+        return x509_loading.find_extension(x509_loading.load_certificate(certificate), x509.KeyUsage)
+    except FormatError as error:
         raise OptionError(f"{option}: its extensions cannot be read; ask its issuer for a valid certificate") from error
 
 

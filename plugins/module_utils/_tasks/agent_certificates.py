@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
@@ -42,7 +42,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr
 
 try:
     from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
     record_missing_library(error)
@@ -253,7 +252,7 @@ def _load_csr(content: bytes, option: str) -> Any:
 
 def _load_certificate(content: bytes, option: str) -> Any:
     """Parse the first certificate in PEM data. ``option`` names the module option in error messages."""
-    return _parse_pem(x509.load_der_x509_certificate, content, pem.CERTIFICATE, option)
+    return _parse_pem(x509_loading.load_certificate, content, pem.CERTIFICATE, option)
 
 
 def _parse_pem(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ...], option: str) -> Any:
@@ -262,11 +261,14 @@ def _parse_pem(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str
     Raise FormatError, naming the module option ``option``, if the block or its public key is unreadable.
     """
     try:
-        parsed = parser(pem.read_contents(content, labels)[0])
-        parsed.public_key()
+        der = pem.read_contents(content, labels)[0]
     except FormatError as error:
         raise FormatError(f"{option}: {error}") from error
-    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
+    try:
+        with x509_loading.translate_errors():
+            parsed = parser(der)
+            parsed.public_key()
+    except FormatError as error:
         raise FormatError(
             f"{option}: it is not a valid PEM file of the expected kind, or its key type is unsupported"
         ) from error

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
@@ -108,7 +108,7 @@ def explain_weaker_key(path: str, key: Any, algorithm: str) -> str | None:
 def _read_existing_certificate(path: str, content: bytes) -> str:
     """Return the certificate in a PEM file's content, without surrounding text. Raise OptionError if it has expired."""
     encoded = agent_certificate.read_certificate(content, "certificate", None, load_key=False)
-    certificate = x509.load_der_x509_certificate(encoded)
+    certificate = x509_loading.load_certificate(encoded)
     agent_certificate.require_unexpired({path: certificate}, times.now())
     return certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
 
@@ -144,7 +144,7 @@ def _issue_certificate(params: protocol.Options, key: Any) -> bytes:
     """Issue a certificate for the ML-KEM key that allows only keyEncipherment, and return it as PEM."""
     issuer_file = safe_files.read_file(params["signing_certificate"], MAX_KEY_FILE_SIZE)
     issuer_der = agent_certificate.read_certificate(issuer_file, "signing_certificate", None)
-    issuer = x509.load_der_x509_certificate(issuer_der)
+    issuer = x509_loading.load_certificate(issuer_der)
     name = issuer.subject
 
     now = times.now()

@@ -20,12 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileMissing,
+    FormatError,
     KeyNotFound,
     OptionError,
     TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
@@ -42,7 +43,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 try:
-    from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
@@ -94,8 +94,9 @@ def _has_derived_id(item: TokenObject, der: bytes) -> bool:
     Other certificates on the token, such as a CA's, have other IDs.
     """
     try:
-        key_id = identity.key_id_of_public_key(x509.load_der_x509_certificate(der).public_key())
-    except ValueError:
+        with x509_loading.translate_errors():
+            key_id = identity.key_id_of_public_key(x509_loading.load_certificate(der).public_key())
+    except FormatError:
         return False
     return item.object_id == key_id[:40]
 
@@ -165,8 +166,8 @@ def _read_certificate(path: str) -> Any:
     if found is None:
         raise FileMissing(f"certificate: {path} does not exist; have the certificate issued first")
     try:
-        return x509.load_der_x509_certificate(found.certificates[0].der)
-    except (IndexError, ValueError) as error:
+        return x509_loading.load_certificate(found.certificates[0].der)
+    except (IndexError, FormatError) as error:
         raise OptionError(f"certificate: {path} holds no certificate in PEM or DER") from error
 
 

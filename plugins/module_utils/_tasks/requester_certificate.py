@@ -14,8 +14,11 @@ import datetime
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
@@ -53,7 +56,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     now = times.now()
     if existing is not None:
         der = read_certificate(existing.content, "certificate", None)
-        certificate = x509.load_der_x509_certificate(der)
+        certificate = x509_loading.load_certificate(der)
         matches_key = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
         expiry = get_validity_time(certificate, "not_valid_after")
         if certificate.issuer != certificate.subject:

@@ -46,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
@@ -82,8 +82,8 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     revocable = {}
     for der in certificates:
         try:
-            certificate = x509.load_der_x509_certificate(der)
-        except (ValueError, x509.InvalidVersion):
+            certificate = x509_loading.load_certificate(der)
+        except FormatError:
             rows[der] = build_row(der, "unknown", "the library cryptography cannot parse it, so no CA can be verified")
             continue
         if not ca.has_signed(certificate):  # 1

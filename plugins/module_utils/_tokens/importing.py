@@ -22,13 +22,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_import_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
 
 try:
-    from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric import rsa
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
@@ -146,7 +146,7 @@ def _build_private_key_attributes(imported: KeyToImport) -> dict[Any, Any]:
 
 def build_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
     """Return the template of a public, unmodifiable certificate object (PKCS#11 section 4.6.3)."""
-    certificate = x509.load_der_x509_certificate(der)
+    certificate = x509_loading.load_certificate(der)
     serial = certificate.serial_number
     serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big")
     return {

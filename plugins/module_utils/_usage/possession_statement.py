@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenMisbehaved,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
 
@@ -73,7 +74,7 @@ class Statement:
 
         Raise OptionError unless the CSR has the subject of that key's certificate.
         """
-        subject = x509.load_der_x509_certificate(self.certificate).subject
+        subject = x509_loading.load_certificate(self.certificate).subject
         if content.subject != subject:
             raise OptionError(
                 f"subject: the statement is signed by {subject.rfc4514_string()!r}, so the CSR must have the same "
@@ -169,8 +170,9 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
         OptionError: The certificate is for another key or does not allow signing, or the key type is unsupported.
     """
     try:
-        certificate = x509.load_der_x509_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
-    except (FormatError, ValueError) as error:
+        certificate = x509_loading.load_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
+        usage = x509_loading.find_extension(certificate, x509.KeyUsage)
+    except FormatError as error:
         raise OptionError(f"certificate: it is not a valid PEM certificate: {error}") from error
     algorithm = _algorithms.find_by_key(signer.public_key, "Public")
     if algorithm is None or not algorithm.signs_possession_statements:
@@ -181,12 +183,9 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
     der_certificate = certificate.public_bytes(serialization.Encoding.DER)
     if public_key != identity.canonicalize(identity.public_key_of_certificate(der_certificate)):
         raise OptionError("certificate: it does not match the signing key")
-    try:
-        usage: Any = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
-        if not usage.digital_signature:
-            raise OptionError("certificate: its key usage does not allow signatures (digitalSignature)")
-    except x509.ExtensionNotFound:
-        pass  # without a key usage, the certificate does not limit the key
+    # Without a key usage, the certificate does not limit the key.
+    if usage is not None and not usage.digital_signature:
+        raise OptionError("certificate: its key usage does not allow signatures (digitalSignature)")
     return Statement(signer, der_certificate, identity.read_algorithm_name(identity.canonicalize(public_key)))
 
 

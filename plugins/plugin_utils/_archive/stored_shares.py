@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
@@ -167,11 +167,9 @@ def _require_issued_by_agent(certificate: bytes, where: str, signing_certificate
     CA vouches for the subject.
     """
     # Imported here, because X.509 support takes up to 100 ms to load, and readers of shares do not need it.
-    from cryptography import x509
-
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
-    parsed = x509.load_der_x509_certificate(certificate)
+    parsed = x509_loading.load_certificate(certificate)
     signing_key = public_keys.load_from_certificate(signing_certificate)
     if parsed.issuer == parsed.subject and not certificate_signature.is_signed_by(parsed, signing_key):
         raise OptionError(

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
@@ -167,7 +168,7 @@ def _load_ca_certificates(certificates: Iterable[ObservedCertificate]) -> list[x
 
     ca_certificates = []
     for der in islice(distinct, _MAX_CA_CERTIFICATES):
-        parsed = _parse_or_none(x509.load_der_x509_certificate, der)
+        parsed = _parse_or_none(x509_loading.load_certificate, der)
         if parsed is not None and _is_usable_ca(parsed):
             ca_certificates.append(parsed)
     return ca_certificates
@@ -273,7 +274,7 @@ def _allows_signing(parsed: Any, kind: str) -> bool:
 def _parse_certificate_or_csr(certificate: ObservedCertificate) -> Any:
     """Parse the DER content of a certificate or CSR, or return None if it is malformed."""
     if certificate.kind == "certificate":
-        return _parse_or_none(x509.load_der_x509_certificate, certificate.der)
+        return _parse_or_none(x509_loading.load_certificate, certificate.der)
     return _parse_or_none(x509.load_der_x509_csr, certificate.der)
 
 
@@ -305,7 +306,7 @@ def _load_anchor(der: bytes) -> tuple[x509.Certificate, str]:
     except AlgorithmUnavailable as error:
         raise AlgorithmUnavailable(f"trust_anchors: {error}") from error
 
-    certificate = _parse_or_none(x509.load_der_x509_certificate, der)
+    certificate = _parse_or_none(x509_loading.load_certificate, der)
     name = None
     if certificate:
         name = _try_reading(lambda: _read_anchor_name(certificate), None)

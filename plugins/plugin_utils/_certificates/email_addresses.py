@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 
 try:
     from cryptography import x509
@@ -31,9 +32,9 @@ def normalize(address: str) -> str:
 
 def parse(der: bytes) -> set[str]:
     """Return the normalized addresses in a DER certificate; none if it is malformed."""
-    malformed = (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType)
     try:
-        addresses = read(x509.load_der_x509_certificate(der))
-    except malformed:  # no mail client would encrypt to it
+        with x509_loading.translate_errors():
+            addresses = read(x509_loading.load_certificate(der))
+    except FormatError:  # no mail client would encrypt to it
         return set()
     return {normalize(address) for address in addresses}

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem as pem_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import (
@@ -76,7 +76,7 @@ class IssuedCertificate:
     def chain(self) -> tuple[x509.Certificate, ...]:
         """The certificate and its chain as the library's objects."""
         with _refuse_unreadable():
-            return tuple(x509.load_der_x509_certificate(part.der) for part in self.parts)
+            return tuple(x509_loading.load_certificate(part.der) for part in self.parts)
 
     @property
     def pem(self) -> str:
@@ -142,15 +142,9 @@ class Requirements:
 def _refuse_unreadable() -> Iterator[None]:
     """Translate the library's errors for a certificate that it cannot parse to CertificateRefused."""
     try:
-        yield
-    except (
-        ValueError,
-        TypeError,
-        UnsupportedAlgorithm,
-        x509.InvalidVersion,
-        x509.DuplicateExtension,
-        x509.UnsupportedGeneralNameType,
-    ) as error:
+        with x509_loading.translate_errors():
+            yield
+    except FormatError as error:
         cause = describe.escape_for_display(str(error))
         raise CertificateRefused(f"the library cryptography cannot parse it or its chain ({cause})") from error
 

@@ -15,24 +15,20 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
     IssuerRefused,
     KeyopsError,
     OptionError,
     VaultError,
     VaultForbidden,
     VaultUnavailable,
-    record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    record_missing_library(error)
 
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
@@ -147,7 +143,8 @@ def _build_row(data: Mapping[str, Any]) -> IssuedRow:
 def _is_root(pem: str) -> bool:
     """Return whether a CA certificate is self-issued."""
     try:
-        certificate = x509.load_pem_x509_certificate(pem.encode())
-        return certificate.subject == certificate.issuer
-    except ValueError as error:
+        certificate = x509_loading.load_pem_certificate(pem)
+        with x509_loading.translate_errors():
+            return certificate.subject == certificate.issuer
+    except FormatError as error:
         raise VaultError("the CA chain of the server's PKI engine contains an unreadable certificate") from error

@@ -17,11 +17,13 @@ from typing import Any
 from urllib.parse import quote
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
     OptionError,
     VaultError,
     VaultForbidden,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -127,13 +129,15 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
         certificates.append(str(issuer.get("certificate")))
 
     try:
-        return [x509.load_pem_x509_certificate(pem.encode()).public_key() for pem in certificates]
-    except UnsupportedAlgorithm as error:
-        raise VaultError(
-            f"the library cryptography cannot verify the algorithm of a CA at {mount}, so it is unknown whether that "
-            "engine has issued the certificate; upgrade the library on the controller"
-        ) from error
-    except ValueError as error:  # older versions raise this for an unknown algorithm, too
+        with x509_loading.translate_errors():
+            return [x509_loading.load_pem_certificate(pem).public_key() for pem in certificates]
+    except FormatError as error:
+        if isinstance(error.__cause__, UnsupportedAlgorithm):
+            raise VaultError(
+                f"the library cryptography cannot verify the algorithm of a CA at {mount}, so it is unknown whether "
+                "that engine has issued the certificate; upgrade the library on the controller"
+            ) from error
+        # Older versions report an unknown algorithm as malformed.
         raise VaultError(
             f"the PKI engine at {mount} has a malformed CA certificate; check its issuers. If one has an ML-DSA key, "
             "upgrade cryptography on the controller instead"

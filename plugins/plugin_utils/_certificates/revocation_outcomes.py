@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
@@ -86,8 +87,8 @@ def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Ou
     For a malformed certificate, ``revoke`` is not called, and the report has the state ``unknown`` and the reason.
     """
     try:
-        certificate = x509.load_der_x509_certificate(der)
-    except (ValueError, x509.InvalidVersion):
+        certificate = x509_loading.load_certificate(der)
+    except FormatError:
         return Outcome("unknown", problem="the certificate is malformed")
     return revoke(certificate)
 

@@ -19,9 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
-    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
@@ -32,11 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-try:
-    from cryptography import x509
-except ImportError as error:
-    record_missing_library(error)
 
 _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]
 
@@ -283,6 +277,7 @@ def _read_key_id(certificate: bytes) -> str:
 def read_not_after(der: bytes) -> datetime.datetime:
     """Return when a certificate expires. A certificate that cannot be read counts as having expired in 1970."""
     try:
-        return agent_certificate.get_validity_time(x509.load_der_x509_certificate(der), "not_valid_after")
-    except (ValueError, TypeError, x509.InvalidVersion):
+        with x509_loading.translate_errors():
+            return agent_certificate.get_validity_time(x509_loading.load_certificate(der), "not_valid_after")
+    except FormatError:
         return datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)

@@ -14,7 +14,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
@@ -49,10 +50,11 @@ class CertifiedNames:
 def read_certificate(der: bytes) -> CertifiedNames:
     """Return the names in a certificate. A malformed one has none, because no client would accept it."""
     try:
-        certificate = x509.load_der_x509_certificate(der)
-        addresses = email_addresses.read(certificate)
-        extensions = [extension.value for extension in certificate.extensions]
-    except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        certificate = x509_loading.load_certificate(der)
+        with x509_loading.translate_errors():
+            addresses = email_addresses.read(certificate)
+            extensions = [extension.value for extension in certificate.extensions]
+    except FormatError:
         return CertifiedNames()
 
     purposes = []

@@ -12,8 +12,12 @@ import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    ObjectNotFound,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     CertificateRow,
     HistoryRow,
@@ -131,10 +135,11 @@ def _describe_certificate(der: bytes) -> CertificateRow:
     sha1 = hashlib.sha1(der, usedforsecurity=False).hexdigest()
     sha256 = hashlib.sha256(der).hexdigest()
     try:
-        certificate = x509.load_der_x509_certificate(der)
-        email = email_addresses.read(certificate)
-        subject = certificate.subject.rfc4514_string({x509.OID_EMAIL_ADDRESS: "emailAddress"})
-    except (ValueError, TypeError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        certificate = x509_loading.load_certificate(der)
+        with x509_loading.translate_errors():
+            email = email_addresses.read(certificate)
+            subject = certificate.subject.rfc4514_string({x509.OID_EMAIL_ADDRESS: "emailAddress"})
+    except FormatError:
         return CertificateRow(
             sha1=sha1, sha256=sha256, subject="(cannot be parsed)", serial=None, email=[], expires=None
         )

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
@@ -72,8 +73,8 @@ def _describe_signer(signer_info: der.Element, certificates: list[bytes], conten
     fields = signer_info.children()
     for encoded in certificates:
         try:
-            certificate = x509.load_der_x509_certificate(encoded)
-        except ValueError:
+            certificate = x509_loading.load_certificate(encoded)
+        except FormatError:
             continue
         if not _identifies_certificate(fields[1], certificate):
             continue

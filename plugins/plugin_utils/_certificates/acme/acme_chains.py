@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import Account
@@ -66,8 +67,9 @@ def _read_name(chain: bytes) -> str:
     """Return the issuer's common name in the last certificate of a PEM chain, or "" if it has none."""
     last = pem.read_contents(chain, pem.CERTIFICATE)[-1]
     try:
-        issuer = x509.load_der_x509_certificate(last).issuer
-    except (ValueError, x509.InvalidVersion) as error:
+        with x509_loading.translate_errors():
+            issuer = x509_loading.load_certificate(last).issuer
+    except FormatError as error:
         raise FormatError("its last certificate is malformed") from error
     names = issuer.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return str(names[0].value) if names else ""

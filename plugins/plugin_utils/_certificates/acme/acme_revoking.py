@@ -17,9 +17,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
     KeyopsError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
@@ -66,8 +68,8 @@ def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, che
 def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) -> bool:
     """Return whether the ACME server may have issued the certificate, by its names and any renewal information."""
     try:
-        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        names = x509_loading.find_extension(certificate, x509.SubjectAlternativeName) or ()
+    except FormatError:
         return False
     if not any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in names):
         return False

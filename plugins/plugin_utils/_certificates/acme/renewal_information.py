@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import encode_base64url
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
@@ -54,10 +54,10 @@ class AdvisedRow(InspectionRow, RenewalAdvice):
 def identify_certificate(certificate: x509.Certificate) -> str | None:
     """Return a certificate's RFC 9773 identifier (section 4.1), or None if it has no authority key identifier."""
     try:
-        extension = certificate.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier)
-    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+        authority = x509_loading.find_extension(certificate, x509.AuthorityKeyIdentifier)
+    except FormatError:
         return None
-    key_identifier = extension.value.key_identifier
+    key_identifier = authority.key_identifier if authority else None
     if not key_identifier:
         return None
 
@@ -139,8 +139,8 @@ def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.date
     ``row`` is what the host has reported about the key, including its current certificate.
     """
     try:
-        certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
-    except (ValueError, x509.InvalidVersion) as error:
+        certificate = x509_loading.load_certificate(bytes.fromhex(row["leaf"] or ""))
+    except (ValueError, FormatError) as error:
         raise FormatError("the host's certificate is malformed") from error
 
     server.restart_timeout()
