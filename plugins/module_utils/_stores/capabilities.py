@@ -14,10 +14,18 @@ class Capabilities:
 
     Attributes:
         can_restore_previous_key: Whether a switch can be undone when a service fails with the new key.
+        can_answer_challenges: Whether a key that cannot sign can prove its possession to key_certificate.
+        can_be_shared_by_hosts: Whether other hosts may use the very same key, so that destroying it affects them.
+        enforces_key_attributes: Whether the store fixes at generation what a key may do: be archived, unwrap, or sign.
+        protection: The value of the policy's rule ``protection`` that its keys satisfy.
         has_permissions: Whether a key has a mode, an owner and a group.
         unlocked_by: The option of an item that unlocks its key, or None.
     """
 
     can_restore_previous_key: bool = False
+    can_answer_challenges: bool = False
+    can_be_shared_by_hosts: bool = False
+    enforces_key_attributes: bool = False
+    protection: str = "file"
     has_permissions: bool = False
     unlocked_by: str | None = None

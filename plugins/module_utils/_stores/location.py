@@ -68,6 +68,10 @@ class StoreKind:
         """Return the location with another value for the part that ``get_name`` returns."""
         return name
 
+    def can_rename(self, text: str) -> bool:
+        """Return whether a location selects its key by name, so that it can select the key's successor later."""
+        return True
+
     def locate_successor(self, text: str, rotation_dir: str | None) -> str:
         """Return the location at which a key's successor waits."""
         return self.with_name(text, build_successor_name(self.get_name(text)))
@@ -126,6 +130,9 @@ class _Tokens(StoreKind):
         label = self._LABEL.match(text)
         return unquote(label[1]) if label else ""
 
+    def can_rename(self, text: str) -> bool:
+        return "id=" not in text.partition("?")[0]
+
     def with_name(self, text: str, name: str) -> str:
         # Not at the top: key files need no token code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
@@ -133,9 +140,17 @@ class _Tokens(StoreKind):
         return uri.rename(text, name)
 
 
-FILE = _Files("file", Capabilities(can_restore_previous_key=True, has_permissions=True, unlocked_by="passphrase"))
+FILE = _Files(
+    "file",
+    Capabilities(
+        can_restore_previous_key=True, can_answer_challenges=True, has_permissions=True, unlocked_by="passphrase"
+    ),
+)
 AGE = _AgeIdentities("age", Capabilities(has_permissions=True))
-TOKEN = _Tokens("token", Capabilities(unlocked_by="pin"))
+TOKEN = _Tokens(
+    "token",
+    Capabilities(can_be_shared_by_hosts=True, enforces_key_attributes=True, protection="token", unlocked_by="pin"),
+)
 
 #: A location has the first kind that matches it. Tasks process kinds in this order too, since tokens refuse most often.
 KINDS: list[StoreKind] = [TOKEN, AGE, FILE]
