@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.fleet_audit import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_registered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit import run
@@ -43,15 +44,15 @@ class ActionModule(LifecycleAction):
             raise OptionError("gathered, gathered_as: specify exactly one of them")
         if name is None:
             return params["gathered"] or {}
-        # Module results are data. With raw_get, Ansible neither searches them for templates nor copies them.
-        raw_get = self._variables["hostvars"].raw_get
-        late = [host for host in self._variables.get("ansible_play_batch", ()) if name not in raw_get(host)]
-        if late and self._task.get_play().strategy.endswith(("free", "host_pinned")):
+        batch = self._variables.get("ansible_play_batch", ())
+        late = [host for host in batch if read_registered(host, self._variables, name) is None]
+        if late and self._lets_hosts_run_ahead():
             raise OptionError(
                 f"gathered_as: {late[0]} has not answered yet, and the play's strategy does not wait for it; set "
                 "'strategy: linear' on the play that audits"
             )
-        return {host: raw_get(host).get(name, {}) for host in self._variables["ansible_play_hosts_all"]}
+        hosts = self._variables["ansible_play_hosts_all"]
+        return {host: read_registered(host, self._variables, name, {}) for host in hosts}
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         hidden: dict[str, object] = {name: {} for name in _NOT_SHOWN if isinstance(options.get(name), dict)}

@@ -59,8 +59,7 @@ class ActionModule(LifecycleAction):
 
     def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> list[str]:
         """Raise InventoryMistake unless the later plays have the hosts that they need, and return warnings."""
-        # The keyword hosts is evaluated with these variables, which include none of the inventory.
-        play_variables = self._task.get_variable_manager().get_vars(play=self._task.get_play())
+        play_variables = self._read_play_variables()
         if runs_on == "hosts" and batch_sizes.VARIABLE in play_variables:
             batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
         required = [name for name in task.params["variables"] if name not in play_variables]
@@ -87,7 +86,7 @@ class ActionModule(LifecycleAction):
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""
-        of_play = self._task.get_play().vars.keys() - variable_names.list_set_by_playbooks()
+        of_play = self._list_play_vars() - variable_names.list_set_by_playbooks()
         for name, variables, own in iterate_host_variables(names, self._variables):
             yield self._read_host(name, variables, own | of_play)
 

@@ -43,7 +43,7 @@ class ActionModule(LifecycleAction):
         with self._check_mode(is_query):
             result = self.run_action("ansible.builtin.service", {"name": name, "state": state}, self._variables)
         if not is_query and not result.get("failed"):
-            verb = "would be" if self._task.check_mode else "was"
+            verb = "would be" if self._is_check_mode else "was"
             self._show(escape_controls(f"{self._get_target_host()}: {name} {verb} {state}"))
         return result
 

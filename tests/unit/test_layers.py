@@ -19,6 +19,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+
 PLUGINS = Path(__file__).parents[2] / "plugins"
 PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 
@@ -177,14 +179,14 @@ def test_subjects_import_earlier_subjects_and_no_entry_file() -> None:
 
 
 def test_only_entry_files_see_the_task() -> None:
-    """By its type, or as a parameter of that name. ansible_internals has Ansible's own task."""
+    """By its type, or as a parameter of that name."""
     seeing = {
         path.stem
         for path in below_entry_files()
         if any(".controller_task" in name for name in own(path))
         or any(isinstance(node, ast.arg) and node.arg == "task" for node in ast.walk(ast.parse(path.read_text())))
     }
-    assert seeing == {"lifecycle_action", "ansible_internals"}
+    assert seeing == {"lifecycle_action"}
 
 
 def test_only_the_codec_signs_statements() -> None:
@@ -247,3 +249,18 @@ def find_files_with(pattern: str) -> set[str]:
 def test_only_the_loader_loads_certificates() -> None:
     assert find_files_with(r"load_(der|pem)_x509_certificate") == {"x509_loading.py"}
     assert find_files_with(r"\bInvalidVersion\b") == {"x509_loading.py", "crl_import.py"}  # CRLs have versions too
+
+
+def test_only_one_file_spells_vault_paths() -> None:
+    assert find_files_with(rf"""["']({"|".join(paths.PREFIXES)})/""") == {"paths.py"}
+    assert find_files_with(r"\bpaths\.[A-Z_]+( \+|\})") == set()
+
+
+def test_only_one_file_uses_private_parts_of_ansible() -> None:
+    members = r"\.(_connection|_display|_play_context|_shared_loader_obj|_execute_module|raw_get|get_play|get_ds)\b"
+    assert find_files_with(members) == {"ansible_internals.py"}
+    plugins = [path for path in files() if path.parent.name in ("action", "callback", "lookup", "_ansible")]
+    assert [path.name for path in plugins if re.search(r"\._task\b", path.read_text())] == ["ansible_internals.py"]
+    assert find_files_with(r"(from|import) ansible\.(_|executor|inventory|playbook|template|vars)") == {
+        "ansible_internals.py"
+    }

@@ -8,7 +8,33 @@ A parameter ``number`` is the position in a series of objects, which are added b
 
 from __future__ import annotations
 
+# The prefixes by which objects are listed or recognized.
+SEALED_KEYS = "sealed/"
+SHARES = "shares/"
+LAYERED_SHARES = "layered/"
+SIGNING = "signing/"
+FREEZES = "freezes/"
+HOLDS = "holds/"
+DESTROYED = "destroyed/"
+RECORDS = "records/"
+REQUESTS = "requests/"
+DECISIONS = "decisions/"
+APPROVALS = "approvals/"
+UNFREEZE_APPROVALS = "lifts/"
+DEPOSITS = "deposits/"
 EVENTS = "events/"
+LETTERS = "requests/letter/"
+MAILBOXES = "requests/mailbox/"
+DISK_REQUESTS = "requests/disk/"
+HANDOVERS = "approvals/handover/"
+REPLACEMENTS = "approvals/replacement/"
+SUCCESSIONS = "approvals/succession/"
+AGENT_STATES = "freezes/agent/"
+HANDOVER_STATES = "freezes/successor/"
+ALARMS = "freezes/alarm/"
+DEPARTED_KEYS = "freezes/departed/"
+KEY_OWNERS = "signing/owner/"
+MERGED_LOGS = "deposits/log/"
 
 #: Every top-level prefix, in the order in which objects may appear: no object comes before one that it refers to or
 #: that forbids its use, and the event that records an action comes last.
@@ -35,6 +61,11 @@ PREFIXES = (
 def record(key_id: str, number: int) -> str:
     """Return the vault path of version ``number`` of an archived key's metadata, such as its owner and certificates."""
     return f"records/{key_id}/{number}"
+
+
+def records_of(key_id: str) -> str:
+    """Return the prefix of all versions of an archived key's metadata."""
+    return f"records/{key_id}/"
 
 
 def key_locations(host_digest: str, number: int) -> str:
@@ -72,19 +103,34 @@ def layered_share(agent_id: str, digest: str) -> str:
     return f"layered/{agent_id}/{digest}"
 
 
+def as_plain_share(path: str) -> str:
+    """Return the path of a share without the post-quantum layer, given its path with the layer."""
+    return SHARES + path.removeprefix(LAYERED_SHARES)
+
+
+def as_layered_share(path: str) -> str:
+    """Return the path of a share with the post-quantum layer, given its path without the layer."""
+    return LAYERED_SHARES + path.removeprefix(SHARES)
+
+
 def recovery_request(request_id: str) -> str:
     """Return the vault path of a host's signed request to recover archived keys."""
     return f"requests/{request_id}"
 
 
+def disk_request(key_id: str, number: int) -> str:
+    """Return the vault path of a note that names a recovery request for a disk key."""
+    return f"{DISK_REQUESTS}{key_id}/{number}"
+
+
 def letter(letter_id: str) -> str:
     """Return the vault path of a letter: a message that asks a recovery agent for one step, such as an approval."""
-    return f"requests/letter/{letter_id}"
+    return f"{LETTERS}{letter_id}"
 
 
 def mailbox(number: int) -> str:
     """Return the vault path of one version of the list of pending letters (task messages) to recovery agents."""
-    return f"requests/mailbox/{number:012d}"
+    return f"{MAILBOXES}{number:012d}"
 
 
 def letter_reply(letter_id: str, agent_id: str, number: int) -> str:
@@ -97,13 +143,18 @@ def approval(request_id: str, key_id: str, agent_id: str, number: int) -> str:
     return f"approvals/{request_id}/{key_id}/{agent_id}/{number}"
 
 
+def approvals_of(request_id: str) -> str:
+    """Return the prefix of all approvals of a recovery request."""
+    return f"approvals/{request_id}/"
+
+
 def handover(successor_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of the secret shares that a departing recovery agent passes to the agent's successor.
 
     The path starts with ``approvals/`` and ends with ``<agent_id>/<number>``, because the vault's access rules let the
     departing agent (``agent_id``) create such paths.
     """
-    return f"approvals/handover/{successor_id}/{agent_id}/{number}"
+    return f"{HANDOVERS}{successor_id}/{agent_id}/{number}"
 
 
 def proof(agent_id: str, number: int) -> str:
@@ -113,7 +164,7 @@ def proof(agent_id: str, number: int) -> str:
 
 def replacement(recipient_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of the Shamir shares that one recovery agent sends to another to split the secret anew."""
-    return f"approvals/replacement/{recipient_id}/{agent_id}/{number}"
+    return f"{REPLACEMENTS}{recipient_id}/{agent_id}/{number}"
 
 
 def succession(successor_id: str, agent_id: str, number: int) -> str:
@@ -121,7 +172,12 @@ def succession(successor_id: str, agent_id: str, number: int) -> str:
 
     The statement is kept small, without secret shares, because it is fetched whenever an archived key's metadata is.
     """
-    return f"approvals/succession/{successor_id}/{agent_id}/{number}"
+    return f"{SUCCESSIONS}{successor_id}/{agent_id}/{number}"
+
+
+def successions_of(successor_id: str) -> str:
+    """Return the prefix of the statements that name this recovery agent as a successor."""
+    return f"{SUCCESSIONS}{successor_id}/"
 
 
 def takeover(predecessor_id: str, agent_id: str, number: int) -> str:
@@ -159,7 +215,7 @@ def host_state(host_digest: str, number: int) -> str:
 
 def alarm(key_id: str) -> str:
     """Return the vault path of the warning that an archived key, which should only decrypt, appears to sign too."""
-    return f"freezes/alarm/{key_id}"
+    return f"{ALARMS}{key_id}"
 
 
 def handover_state(agent_id: str, number: int) -> str:
@@ -167,12 +223,12 @@ def handover_state(agent_id: str, number: int) -> str:
 
     The status is pending, declined or closed; ``number`` counts its changes.
     """
-    return f"freezes/successor/{agent_id}/{number}"
+    return f"{HANDOVER_STATES}{agent_id}/{number}"
 
 
 def agent_state(agent_id: str, number: int) -> str:
     """Return the vault path of an object that marks a recovery agent as absent, or as available again."""
-    return f"freezes/agent/{agent_id}/{number}"
+    return f"{AGENT_STATES}{agent_id}/{number}"
 
 
 #: The prefixes of the objects that record certificates in use, replaced keys and revoked certificates.
@@ -181,6 +237,44 @@ REPLACED_KEYS = "signing/replaced/"
 REVOKED = "signing/revoked/"
 #: The prefix of the objects that record, by host, the keys that provisioning manages and their certificate files.
 MANAGED_KEYS = "signing/managed/"
+
+
+def known_certificate(name: str) -> str:
+    """Return the vault path of a certificate that was observed on a host."""
+    return KNOWN_CERTIFICATES + name
+
+
+def replaced_key(name: str) -> str:
+    """Return the vault path of the note that a rotation on a host has replaced a key."""
+    return REPLACED_KEYS + name
+
+
+def revocation(certificate_digest: str) -> str:
+    """Return the vault path of the note that a certificate is revoked."""
+    return REVOKED + certificate_digest
+
+
+def managed_key(host_digest: str, name: str) -> str:
+    """Return the vault path of a note about a key that provisioning manages on a host."""
+    return managed_keys_of(host_digest) + name
+
+
+def managed_keys_of(host_digest: str) -> str:
+    """Return the prefix of the notes about the keys that provisioning manages on a host."""
+    return f"{MANAGED_KEYS}{host_digest}/"
+
+
+def certificate_issuer(certificate_digest: str) -> str:
+    """Return the vault path of the note that identifies a certificate's issuer."""
+    return f"signing/issuer/{certificate_digest}"
+
+
+def key_owner(key_id: str, host_digest: str, number: int) -> str:
+    """Return the vault path of a note that names the owner of a key on a host.
+
+    All notes have one prefix, because a vault server needs a request to list each prefix.
+    """
+    return f"{KEY_OWNERS}{key_id[:24]}{host_digest[:16]}{number:08}"
 
 
 def observed_keys(host_digest: str, number: int) -> str:
@@ -196,6 +290,21 @@ def token_keys(host_digest: str, number: int) -> str:
 def token_user(key_id: str, number: int) -> str:
     """Return the vault path of a note that names a host which has had this key on a token."""
     return f"signing/user/{key_id[:32]}{number:012d}"
+
+
+def owner_state(owner_digest: str, number: int) -> str:
+    """Return the vault path of a report that a key owner has left or returned."""
+    return f"freezes/owner/{owner_digest}/{number}"
+
+
+def owner_journal(name: str, number: int) -> str:
+    """Return the vault path of a note in a journal about the key owners who have left."""
+    return f"freezes/owner/{name}{number:012d}"
+
+
+def departed_key(key_id: str) -> str:
+    """Return the vault path of the note that marks a key as that of an owner who has left."""
+    return f"{DEPARTED_KEYS}{key_id}"
 
 
 def disk_slots(host_digest: str, number: int) -> str:
@@ -286,6 +395,11 @@ def unfreeze_approval(key_id: str, freeze_id: str, agent_id: str, number: int) -
     return f"lifts/{key_id}/{freeze_id}/{agent_id}/{number}"
 
 
+def unfreeze_approvals_of(key_id: str) -> str:
+    """Return the prefix of all approvals to unfreeze a key."""
+    return f"lifts/{key_id}/"
+
+
 #: In a deposit for an escrow agency, the object that lists what is included and what was left out.
 MANIFEST = "deposits/manifest"
 
@@ -295,7 +409,7 @@ def merged_log(head_digest: str, number: int) -> str:
 
     The copy may be an escrow agency's. ``head_digest`` is the digest of that log's last event.
     """
-    return f"deposits/log/{head_digest}/{number}"
+    return f"{MERGED_LOGS}{head_digest}/{number}"
 
 
 def deposit_index(deposit_digest: str, number: int) -> str:

@@ -17,8 +17,11 @@
 - ``hostvars.raw_get`` returns a host's variables unevaluated, so that listing their names evaluates no value.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
 - ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads to its play.
+- The task, its play, its connection and its variable manager have no documented interface; ``ModuleRunner`` wraps them.
+- ``split_host_pattern`` and the class of the lookup ``inventory_hostnames`` interpret host patterns.
 
 Signatures vary between ansible-core 2.17 and 2.22, so the overrides pass on any further arguments and return values.
+Other files use only a plugin's ``_templar`` and ``_loader``. On hosts, module_utils/_module.py has this file's role.
 """
 
 from __future__ import annotations
@@ -29,13 +32,16 @@ import dataclasses
 import gc
 import importlib
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from ansible import constants as C
 from ansible import context
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.action import ActionBase
+from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -120,6 +126,118 @@ class ModuleRunner(ActionBase):
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         raise NotImplementedError
 
+    @property
+    def _action_name(self) -> str:
+        """The name of the task's module, as it was written."""
+        return str(self._task.action)
+
+    @property
+    def _is_check_mode(self) -> bool:
+        return bool(self._task.check_mode)
+
+    @property
+    def _delegated_host(self) -> str | None:
+        return self._task.delegate_to or None
+
+    @property
+    def _ignores_unreachable(self) -> bool:
+        return bool(self._task.ignore_unreachable)
+
+    @property
+    def _transport(self) -> str:
+        """The name of the task's connection plugin, or "" if there is none."""
+        return getattr(self._connection, "transport", "")
+
+    def _take_and_mask_options(self, mask: Callable[[dict[str, Any]], dict[str, Any]]) -> dict[str, Any]:
+        """Return the task's options, and replace the task's own copy with a masked one."""
+        # A retried task (``until``) gets a new action each time, so the options are kept on the task object. That is
+        # safe because only the task's declared fields leave this process.
+        masked, options = getattr(self._task, "_keyops_options", (None, {}))
+        if masked is None or masked != self._task.args:
+            options = dict(self._task.args)
+            masked = mask(options)
+            self._task.args = masked
+            self._task._keyops_options = (masked, options)
+        return options
+
+    def _warn(self, text: str) -> None:
+        """Display an Ansible warning immediately, while the task continues."""
+        self._display.warning(text)
+
+    def _show(self, line: str) -> None:
+        """Display a line to the user immediately, while the task continues."""
+        self._display.display(line)
+
+    @contextlib.contextmanager
+    def _check_mode(self, predicting: bool) -> Iterator[None]:
+        """Force the task into check mode for the duration of the block, if ``predicting`` is true."""
+        before = self._task.check_mode
+        self._task.check_mode = before or predicting
+        try:
+            yield
+        finally:
+            self._task.check_mode = before
+
+    def _require_pipelining(self) -> None:
+        """Raise OptionError unless Ansible can pipeline the module, which keeps passphrases off the host's disk."""
+        become = self._connection.become
+        if any(kind.__module__.startswith("ansible_mitogen.") for kind in type(self._connection).__mro__):
+            raise OptionError(
+                "Mitogen is unsupported, because its debug log contains module arguments, including passphrases; run "
+                "this play with strategy: linear, or set ANSIBLE_STRATEGY=linear"
+            )
+        if self._task.async_val or C.DEFAULT_KEEP_REMOTE_FILES:
+            raise OptionError(
+                "async and ANSIBLE_KEEP_REMOTE_FILES would leave passphrases in files on the host: remove them"
+            )
+        if not self._connection.has_pipelining or (become and not getattr(become, "pipelining", become.name != "su")):
+            raise OptionError(
+                f"the connection {self._connection.transport!r} with this become method cannot pipeline modules, so "
+                "passphrases would be written to files on the host; use a connection that can (such as ssh, local, "
+                "docker or podman), with sudo or doas"
+            )
+
+    def _uses_from_yaml(self, option: str, variables: Mapping[str, Any]) -> bool:
+        """Return whether an option's template, or a variable that it uses, applies the filter ``from_yaml``.
+
+        That filter turns an empty file into null, which only the template distinguishes from the user's own null.
+        """
+        sources = list((self._task.get_ds() or {}).values())
+        for entry in self._task.module_defaults or ():
+            sources.extend(entry.values())
+        templates = [str(arguments.get(option)) for arguments in sources if isinstance(arguments, Mapping)]
+
+        visited: set[str] = set()
+        while templates:
+            names = set(re.findall(r"\w+", templates.pop())) - visited
+            visited |= names
+            templates += [variables[name] for name in names if isinstance(variables.get(name), str)]
+        return "from_yaml" in visited
+
+    def _is_in_lockstep(self) -> bool:
+        """Return whether all hosts of the play finish a task before any host starts the next."""
+        if not getattr(self._task, "_parent", None):
+            return False
+        play = self._task.get_play()
+        return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
+
+    def _is_in_only_playbook(self) -> bool:
+        """Return whether the task's playbook is the whole run: no other imports it, or is named in the same command."""
+        is_imported = getattr(self._task.get_play(), "_included_path", "unknown") is not None
+        return not is_imported and len(context.CLIARGS.get("args", ())) <= 1
+
+    def _lets_hosts_run_ahead(self) -> bool:
+        """Return whether the play has one of Ansible's strategies in which no host waits for the others."""
+        return bool(self._task.get_play().strategy.endswith(("free", "host_pinned")))
+
+    def _read_play_variables(self) -> dict[str, Any]:
+        """Return the unevaluated variables that the keyword ``hosts`` sees; none is from the inventory."""
+        return self._task.get_variable_manager().get_vars(play=self._task.get_play())
+
+    def _list_play_vars(self) -> set[str]:
+        """Return the names in the play's keyword ``vars``."""
+        return set(self._task.get_play().vars)
+
     def _parse_returned_data(self, res: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
         """Let Ansible parse a module's output, after removing facts, inventory changes and control characters."""
         sanitized, warnings = host_output.sanitize(res)
@@ -203,36 +321,19 @@ def read_host_variables(host: str, task_vars: Mapping[str, Any]) -> dict[str, An
     return {**hostvars.raw_get(host), "hostvars": hostvars}
 
 
-def uses_from_yaml(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
-    """Return whether an option's template, or a variable that it uses, applies the filter ``from_yaml``.
-
-    That filter turns an empty file into null, and only the template distinguishes it from a null that the user wrote.
-    """
-    sources = list((task.get_ds() or {}).values())
-    for entry in task.module_defaults or ():
-        sources.extend(entry.values())
-    templates = [str(arguments.get(option)) for arguments in sources if isinstance(arguments, Mapping)]
-
-    visited: set[str] = set()
-    while templates:
-        names = set(re.findall(r"\w+", templates.pop())) - visited
-        visited |= names
-        templates += [variables[name] for name in names if isinstance(variables.get(name), str)]
-    return "from_yaml" in visited
+def read_registered(host: str, task_vars: Mapping[str, Any], name: str, default: object = None) -> Any:
+    """Return a host's variable without copying it or searching it for templates, since results are data."""
+    return task_vars["hostvars"].raw_get(host).get(name, default)
 
 
-def is_in_lockstep(task: Any) -> bool:
-    """Return whether all hosts of the play finish a task before any host starts the next."""
-    if not getattr(task, "_parent", None):
-        return False
-    play = task.get_play()
-    return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
+def list_matches(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> list[str]:
+    """Return the hosts that a pattern matches, regardless of --limit."""
+    return inventory_hostnames.LookupModule(loader).run([pattern], {"groups": groups})
 
 
-def is_in_only_playbook(task: Any) -> bool:
-    """Return whether the task's playbook is the whole run: no other imports it, or is named in the same command."""
-    is_imported = getattr(task.get_play(), "_included_path", "unknown") is not None
-    return not is_imported and len(context.CLIARGS.get("args", ())) <= 1
+def split_pattern(pattern: str) -> list[str]:
+    """Return the parts of a host pattern, each with its operator."""
+    return split_host_pattern(pattern)
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:

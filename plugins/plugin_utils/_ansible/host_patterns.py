@@ -10,24 +10,20 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible.inventory.manager import split_host_pattern
-from ansible.plugins.lookup import inventory_hostnames
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    list_matches,
+    split_pattern,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
 
 
-def list_matches(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> list[str]:
-    """Return the hosts that a pattern matches, regardless of --limit."""
-    return inventory_hostnames.LookupModule(loader).run([pattern], {"groups": groups})
-
-
 def require_match(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> None:
     """Raise InventoryMistake unless the pattern matches a host, and each plain name in it is a host or a group."""
-    parts = [part.lstrip("!&") for part in split_host_pattern(pattern)]
+    parts = [part.lstrip("!&") for part in split_pattern(pattern)]
     names = [part for part in parts if _PLAIN_NAME.fullmatch(part)]
     mistyped = list_unknown(names, [*groups["all"], *groups, "localhost", "127.0.0.1"])
     if mistyped or not list_matches(pattern, groups, loader):

@@ -25,7 +25,7 @@ import getpass
 import json
 import os
 import socket
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, ClassVar, Protocol
 
@@ -62,10 +62,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
-    is_in_lockstep,
-    is_in_only_playbook,
     require_evaluated,
-    uses_from_yaml,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.guards import Guards
@@ -180,7 +177,7 @@ class LifecycleAction(ModuleRunner):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Validate the options, open the vaults, run ``process``, and return the task's result or failure."""
         self._variables = task_vars or {}
-        self._user_options = self._take_and_mask_options()
+        self._user_options = self._take_and_mask_options(self._mask)
         super().run(tmp, task_vars)
         try:
             with contextlib.ExitStack() as vaults:
@@ -197,14 +194,14 @@ class LifecycleAction(ModuleRunner):
             )
         except AnsibleConnectionFailure as error:
             # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
-            if not self._variables.get(batch_sizes.IN_BATCHES) or self._task.ignore_unreachable:
+            if not self._variables.get(batch_sizes.IN_BATCHES) or self._ignores_unreachable:
                 raise
             failure = {"failed": True, "msg": self._explain_unreachable(error), "error_class": "HostError"}
             return self._finish(self._add_failure_context(failure))
 
     def _get_target_host(self) -> str:
         """Return the name of the host on which the task's module runs."""
-        return str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
+        return str(self._delegated_host or self._variables.get("inventory_hostname", "localhost"))
 
     def _explain_unreachable(self, error: AnsibleConnectionFailure) -> str:
         """Return the message for a host that does not answer."""
@@ -230,18 +227,6 @@ class LifecycleAction(ModuleRunner):
             failure.pop("exception", None)
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
         return add_warnings(failure, mistyped)
-
-    def _take_and_mask_options(self) -> dict[str, Any]:
-        """Return the task's options, and replace the task's own copy with a masked one."""
-        # A retried task (``until``) gets a new action each time, so the options are kept on the task object. That is
-        # safe because only the task's declared fields leave this process.
-        masked, options = getattr(self._task, "_keyops_options", (None, {}))
-        if masked is None or masked != self._task.args:
-            options = dict(self._task.args)
-            masked = self._mask(options)
-            self._task.args = masked
-            self._task._keyops_options = (masked, options)
-        return options
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Return a copy of the options without secrets."""
@@ -281,7 +266,7 @@ class LifecycleAction(ModuleRunner):
         if new_path:
             self._option_warnings = [
                 *self._option_warnings,
-                build_creation_warning(new_path, bool(self._task.check_mode)),
+                build_creation_warning(new_path, self._is_check_mode),
             ]
         expected = None
         if guard and not new_path:
@@ -290,7 +275,7 @@ class LifecycleAction(ModuleRunner):
         return ControllerTask(
             params=params,
             vault=vaults.get("vault"),
-            check_mode=bool(self._task.check_mode),
+            check_mode=self._is_check_mode,
             host=host,
             actor=f"{getpass.getuser()}@{socket.gethostname()}",
             send=guard.call if guard else call,
@@ -300,31 +285,13 @@ class LifecycleAction(ModuleRunner):
             inventory=inventory,
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
-            transport=getattr(self._connection, "transport", ""),
+            transport=self._transport,
             show=self._show,
             warn=self._warn,
             playbook_dir=str(self._variables.get("playbook_dir", "")),
-            lockstep=is_in_lockstep(self._task),
+            lockstep=self._is_in_lockstep(),
             expected=expected,
         )
-
-    def _warn(self, text: str) -> None:
-        """Display an Ansible warning immediately, while the task continues."""
-        self._display.warning(text)
-
-    def _show(self, line: str) -> None:
-        """Display a line to the user immediately, while the task continues."""
-        self._display.display(line)
-
-    @contextlib.contextmanager
-    def _check_mode(self, predicting: bool) -> Iterator[None]:
-        """Force the task into check mode for the duration of the block, if ``predicting`` is true."""
-        before = self._task.check_mode
-        self._task.check_mode = before or predicting
-        try:
-            yield
-        finally:
-            self._task.check_mode = before
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.
@@ -337,10 +304,10 @@ class LifecycleAction(ModuleRunner):
             arguments["step"] = step
         if relay is not None:
             arguments["relay"] = json.dumps(relay)
-        if self._task.check_mode and self._is_standalone():
+        if self._is_check_mode and self._is_standalone():
             arguments["standalone"] = True
         try:
-            result = self.run_module(str(self._task.action), arguments, self._variables)
+            result = self.run_module(self._action_name, arguments, self._variables)
         except AnsibleConnectionFailure as error:
             if not (self.fails_if_unreachable or self._variables.get(_FAILS_IF_UNREACHABLE)):
                 raise
@@ -354,15 +321,15 @@ class LifecycleAction(ModuleRunner):
             raise FormatError("the host's reply has no results; check the host's Python interpreter, and run again")
         if result.pop("digest") != compute_result_digest(result["results"], answer):
             raise DigestMismatch("the host's reply was altered in transit (digest mismatch) and was discarded")
-        if result.get("changed") and not self._task.check_mode:
+        if result.get("changed") and not self._is_check_mode:
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
     def _is_standalone(self) -> bool:
         """Return whether it is certain that no earlier task of the run creates anything that this task needs."""
-        module = str(self._task.action).rpartition(".")[2]
-        return module in self._variables.get(_STANDALONE_MODULES, ()) and is_in_only_playbook(self._task)
+        module = self._action_name.rpartition(".")[2]
+        return module in self._variables.get(_STANDALONE_MODULES, ()) and self._is_in_only_playbook()
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
@@ -370,25 +337,6 @@ class LifecycleAction(ModuleRunner):
         options.update(_masking.mask(self.argument_spec, own))
         if "relay" in options:  # the key of a post-quantum layer may be in it
             options["relay"] = _masking.MASK
-
-    def _require_pipelining(self) -> None:
-        """Raise OptionError unless Ansible can pipeline the module, which keeps passphrases off the host's disk."""
-        become = self._connection.become
-        if any(kind.__module__.startswith("ansible_mitogen.") for kind in type(self._connection).__mro__):
-            raise OptionError(
-                "Mitogen is unsupported, because its debug log contains module arguments, including passphrases; run "
-                "this play with strategy: linear, or set ANSIBLE_STRATEGY=linear"
-            )
-        if self._task.async_val or C.DEFAULT_KEEP_REMOTE_FILES:
-            raise OptionError(
-                "async and ANSIBLE_KEEP_REMOTE_FILES would leave passphrases in files on the host: remove them"
-            )
-        if not self._connection.has_pipelining or (become and not getattr(become, "pipelining", become.name != "su")):
-            raise OptionError(
-                f"the connection {self._connection.transport!r} with this become method cannot pipeline modules, so "
-                "passphrases would be written to files on the host; use a connection that can (such as ssh, local, "
-                "docker or podman), with sudo or doas"
-            )
 
     def _validate_options(self) -> dict[str, Any]:
         """Return the task's validated options with their defaults, and keep the warnings for the result.
@@ -399,7 +347,7 @@ class LifecycleAction(ModuleRunner):
         """
         params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
-        if is_empty and uses_from_yaml(self._task, "policy", self._variables):
+        if is_empty and self._uses_from_yaml("policy", self._variables):
             if not self.policy_only_warns:
                 raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
             self._option_warnings = [*self._option_warnings, advisory_policy.EMPTY_FILE_WARNING]
@@ -433,7 +381,7 @@ class LifecycleAction(ModuleRunner):
                     "vault: is required; for the embedded vault, set vault: {backend: sqlite, path: /path/to/vault.db}"
                 )
             return None
-        check_mode = bool(self._task.check_mode)
+        check_mode = self._is_check_mode
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault and not make)
 
@@ -443,9 +391,9 @@ class LifecycleAction(ModuleRunner):
         The class attribute ``recorded`` names these return values. The result is returned with the file's path added.
         """
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
-        module = str(self._task.action).rpartition(".")[2]
+        module = self._action_name.rpartition(".")[2]
         host = str(self._variables.get("inventory_hostname"))
-        path, warnings = id_file.record(module, host, values, bool(self._task.check_mode))
+        path, warnings = id_file.record(module, host, values, self._is_check_mode)
         result = add_warnings(result, warnings)
         if path:
             result["id_file"] = path

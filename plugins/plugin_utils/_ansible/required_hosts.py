@@ -15,14 +15,16 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible.inventory.manager import split_host_pattern
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_patterns,
     named_hosts,
     variable_names,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    list_matches,
+    split_pattern,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
@@ -88,7 +90,7 @@ def excludes_targets(run: Run) -> bool:
     """Return whether ``--limit`` excludes any host of ``keyops_hosts``."""
     if not run.limit:
         return False
-    matches = host_patterns.list_matches(_read_pattern(run), run.groups, run.loader)
+    matches = list_matches(_read_pattern(run), run.groups, run.loader)
     return not _list_included(run).issuperset(matches)
 
 
@@ -118,7 +120,7 @@ def _check_hosts(run: Run) -> list[str]:
     host_patterns.require_match(pattern, run.groups, run.loader)
     if not run.limit:
         return []
-    matches = host_patterns.list_matches(pattern, run.groups, run.loader)
+    matches = list_matches(pattern, run.groups, run.loader)
     included = _list_included(run)
     remaining = [name for name in matches if name in included]
     if _find_host_with_work(run, remaining):
@@ -221,7 +223,7 @@ def _excludes_controller(run: Run) -> bool:
     """Check whether the limit leaves ``hosts: localhost`` empty. That name may also match 127.0.0.1 or a group."""
     if not run.limit:
         return False
-    return _list_included(run).isdisjoint(host_patterns.list_matches(_CONTROLLER, run.groups, run.loader))
+    return _list_included(run).isdisjoint(list_matches(_CONTROLLER, run.groups, run.loader))
 
 
 def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
@@ -234,7 +236,7 @@ def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
 
 def _suggest_limit(run: Run, missing: str) -> str | None:
     """Return the run's ``--limit`` value extended by the hosts ``missing``, or None if it would be too long."""
-    parts = split_host_pattern(run.limit)
+    parts = split_pattern(run.limit)
     # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
     if not any(part.startswith(("!", "&", "@")) for part in parts):
         return ",".join([*parts, missing])

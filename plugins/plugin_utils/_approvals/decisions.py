@@ -77,7 +77,7 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
     path = paths.decision(decision_id)
     objects = vault.read([path])
     if not objects:
-        suggestion = suggest_stored(vault, "decisions/", decision_id)
+        suggestion = suggest_stored(vault, paths.DECISIONS, decision_id)
         remedy = offer("compare the ID with what the requester was shown", "correct")
         raise ObjectNotFound(f"the vault has no decision {decision_id}{suggestion}: {remedy}")
     return objects[path]

@@ -150,7 +150,7 @@ def _read_latest_letter_list(vault: Vault) -> tuple[int, tuple[str, ...]]:
 
     Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.
     """
-    listed = set(vault.list("requests/mailbox/"))
+    listed = set(vault.list(paths.MAILBOXES))
     number = 0
     while paths.mailbox(number + 1) in listed:
         number += 1

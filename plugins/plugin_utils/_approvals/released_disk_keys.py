@@ -26,7 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-PREFIX = "requests/disk/"
 _FORMAT = "keyops-disk-request/1"
 
 
@@ -73,12 +72,12 @@ def add_note(vault: Vault, key_ids: Iterable[str], note: RequestNote) -> None:
     """Store a note for each of these disk keys that lacks it."""
     content = notes.dump(_FORMAT, request_id=note.request_id, expires=note.expires)
     unnoted = [key_id for key_id, stored in _read_notes(vault, key_ids).items() if note not in stored]
-    numbered.add(vault, _build_path, dict.fromkeys(unnoted, lambda _number: content))
+    numbered.add(vault, paths.disk_request, dict.fromkeys(unnoted, lambda _number: content))
 
 
 def list_unmerged_notes(copy: Vault, vault: Vault) -> list[tuple[str, RequestNote]]:
     """Return the notes that only a copy of the vault has, each with its key ID."""
-    key_ids = sorted({path.split("/")[2] for path in copy.list(PREFIX)})
+    key_ids = sorted({path.split("/")[2] for path in copy.list(paths.DISK_REQUESTS)})
     stored = _read_notes(vault, key_ids)
     unmerged: list[tuple[str, RequestNote]] = []
     for key_id, copy_notes in _read_notes(copy, key_ids).items():
@@ -115,7 +114,7 @@ def _has_quorum(vault: Vault, request_id: str, key_id: str, revisions: Sequence[
 
 def _read_notes(vault: Vault, key_ids: Iterable[str]) -> Mapping[str, list[RequestNote]]:
     notes_by_key = {}
-    for key_id, contents in numbered.read(vault, _build_path, key_ids).items():
+    for key_id, contents in numbered.read(vault, paths.disk_request, key_ids).items():
         notes_by_key[key_id] = [_parse(content) for content in contents]
     return notes_by_key
 
@@ -132,7 +131,3 @@ def _parse(content: bytes) -> RequestNote:
     except FormatError:
         return RequestNote("")
     return RequestNote(members["request_id"], members["expires"])
-
-
-def _build_path(key_id: str, number: int) -> str:
-    return f"{PREFIX}{key_id}/{number}"

@@ -44,7 +44,7 @@ def read(vault: Vault, request_id: str) -> bytes:
     path = paths.recovery_request(request_id)
     objects = vault.read([path])
     if not objects:
-        cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
+        cause = _explain_missing(vault) + suggest_stored(vault, paths.REQUESTS, request_id)
         remedy = offer(f"compare the ID {request_id} with what the owner's host shows", "correct")
         raise ObjectNotFound(f"{cause}: {remedy}")
     return objects[path]
@@ -122,7 +122,7 @@ def _explain_missing(vault: Vault) -> str:
     """
     if not vault.address.startswith("request_file "):
         return "the vault has no such request"
-    names = [path.split("/")[1] for path in vault.list("requests/")]
+    names = [path.split("/")[1] for path in vault.list(paths.REQUESTS)]
     return f"the file is for another request, {', '.join(names)}"
 
 

@@ -126,7 +126,7 @@ def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[Revision
     """
     for key_id, series in revisions_by_key.items():
         if not any(series):
-            suggestion = suggest_stored(vault, "records/", key_id)
+            suggestion = suggest_stored(vault, paths.RECORDS, key_id)
             remedy = offer("look it up with the playbook status and keyops_find", "correct")
             raise ObjectNotFound(f"{option}: the vault has no record of key {key_id}{suggestion}; {remedy}")
 
@@ -137,8 +137,8 @@ def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, 
     Args:
         after: Only keys that sort after this key ID are listed.
     """
-    start_after = f"records/{after}/{'z' * 64}" if after else ""
-    listing = paging.walk_paths(vault, "records/", start_after)
+    start_after = paths.records_of(after) + "z" * 64 if after else ""
+    listing = paging.walk_paths(vault, paths.RECORDS, start_after)
     for key_id, object_paths in groupby(listing, key=lambda path: path.split("/")[1]):
         if key_id != after:
             yield key_id, list(object_paths)

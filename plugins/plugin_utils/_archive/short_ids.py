@@ -67,7 +67,7 @@ def expand_request_id(vault: Vault, value: str) -> str:
     if digits is None:
         return check_id(value, "request_id")
     try:
-        request_ids = _list_ids(vault, "requests/", digits)
+        request_ids = _list_ids(vault, paths.REQUESTS, digits)
     except VaultForbidden:  # the duty restorer
         request_ids = _find_logged_requests(vault, digits)
     return _choose(request_ids, digits, "request_id", "recovery request")
@@ -89,7 +89,7 @@ def find_key_ids(vault: Vault, value: str) -> set[str]:
     key_ids: set[str] = set()
     if digits is None:
         return key_ids
-    for prefix in ("records/", "signing/"):
+    for prefix in (paths.RECORDS, paths.SIGNING):
         try:
             key_ids |= _list_ids(vault, prefix, digits)
         except VaultForbidden:

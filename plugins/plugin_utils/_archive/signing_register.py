@@ -192,7 +192,7 @@ def find_location(vault: Vault, key_id: str) -> str:
 
 def iterate_proven(vault: Vault) -> Iterator[SigningKey]:
     """Yield every entry with a valid proof of possession."""
-    entry_paths = (path for path in paging.walk_paths(vault, "signing/") if path.count("/") == 1)
+    entry_paths = (path for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1)
     for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
         key_id = _get_key_id(path)
         if not _has_valid_proof(key_id, content):

@@ -30,9 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 
-_PLAIN_PREFIX = "shares/"
-_LAYERED_PREFIX = "layered/"
-
 
 def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given vault paths that exist. A secret share also counts if only its ML-KEM-encrypted copy exists."""
@@ -96,18 +93,14 @@ def find_stored_in_both_forms(vault: Vault, object_paths: Iterable[str]) -> froz
 
 def convert_to_plain_path(path: str) -> str:
     """Convert the vault path of a secret share's ML-KEM-encrypted copy to its ``shares/`` path; keep other paths."""
-    if path.startswith(_LAYERED_PREFIX):
-        return _PLAIN_PREFIX + path.removeprefix(_LAYERED_PREFIX)
+    if path.startswith(paths.LAYERED_SHARES):
+        return paths.as_plain_share(path)
     return path
 
 
 def _map_layered_to_plain(object_paths: Iterable[str]) -> dict[str, str]:
     """Map the vault path of each secret share's ML-KEM-encrypted copy to its ``shares/`` path; skip other objects."""
-    return {
-        _LAYERED_PREFIX + path.removeprefix(_PLAIN_PREFIX): path
-        for path in object_paths
-        if path.startswith(_PLAIN_PREFIX)
-    }
+    return {paths.as_layered_share(path): path for path in object_paths if path.startswith(paths.SHARES)}
 
 
 def read_recipients(
@@ -214,7 +207,7 @@ def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipie
     layered: dict[str, bytes] = {}
     for path, content in objects.items():
         segments = path.split("/")[1:]  # of a share, the agent ID and the digest
-        if path.startswith(_PLAIN_PREFIX) and segments[0] in recipients:
+        if path.startswith(paths.SHARES) and segments[0] in recipients:
             recipient = recipients[segments[0]]
             layered[paths.layered_share(*segments)] = post_quantum_layer.add_layer(content, recipient)
         else:

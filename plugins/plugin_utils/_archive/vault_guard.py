@@ -20,7 +20,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
@@ -243,7 +243,7 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
     archives: dict[str, list[str]] = {}
     for key_id in key_ids:
         archives[key_id] = []
-        record_paths = vault.list(f"records/{key_id}/", limit=_MAX_SAMPLED_REVISIONS)
+        record_paths = vault.list(paths.records_of(key_id), limit=_MAX_SAMPLED_REVISIONS)
         for content in vault.read_ahead(record_paths).values():
             with contextlib.suppress(FormatError):  # the task reports objects that are not records
                 archives[key_id].append(record.parse(content).sealed_key)

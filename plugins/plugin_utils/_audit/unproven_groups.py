@@ -35,7 +35,7 @@ def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequ
         revisions_by_key: By key ID, the valid revisions of the archive record.
     """
     try:
-        statement_paths = vault.list("approvals/succession/")
+        statement_paths = vault.list(paths.SUCCESSIONS)
     except VaultForbidden:
         return  # Other findings report the prefixes that this credential may not list.
     if not statement_paths:

@@ -89,7 +89,7 @@ def read_vault(
     log_findings, alarms = _evaluate_log(log, set(known_problems))
 
     ban_paths = _list_paths_if_allowed(vault, paths.ban(""), findings)
-    departed_paths = _list_paths_if_allowed(vault, departures.KEYS_PREFIX, [])  # it needs the same right as the bans
+    departed_paths = _list_paths_if_allowed(vault, paths.DEPARTED_KEYS, [])  # it needs the same right as the bans
     departed = departures.find_keys(vault, (path.rpartition("/")[2] for path in departed_paths))
     replacement_paths = _list_paths_if_allowed(vault, paths.REPLACED_KEYS, findings)
     findings += log_findings
@@ -145,7 +145,7 @@ def _find_keys_without_post_quantum_layer(
     If no share in the vault has post-quantum encryption, return None without reading further.
     """
     try:
-        if not vault.list("layered/", limit=1):
+        if not vault.list(paths.LAYERED_SHARES, limit=1):
             return None
         coverage = layer_coverage.Coverage(vault)
     except VaultForbidden:
@@ -228,7 +228,7 @@ def _build_incomplete_finding(record: Record) -> Finding:
 
 def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
     """Yield an audit finding for each encrypted key or secret share in the vault that no archive record refers to."""
-    for prefix in ("sealed/", "shares/", "layered/"):
+    for prefix in (paths.SEALED_KEYS, paths.SHARES, paths.LAYERED_SHARES):
         unreferenced = []
         try:
             for path in paging.walk_paths(vault, prefix):
@@ -274,7 +274,7 @@ def _read_signing_register(
 
     registered = set()
     try:
-        for path in paging.walk_paths(vault, "signing/"):
+        for path in paging.walk_paths(vault, paths.SIGNING):
             if path.count("/") == 1:
                 registered.add(path.split("/")[1])
     except VaultForbidden:
@@ -330,7 +330,7 @@ def _evaluate_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Findi
         if problem.mark is not None and problem.mark in acknowledged:
             continue
         kind = finding_kinds.LOG_WENT_BACK if problem.kind == "cut_off" else finding_kinds.LOG_UNSOUND
-        path = paths.event(problem.number) if problem.number else "events/"
+        path = paths.event(problem.number) if problem.number else paths.EVENTS
         identifier = problem.mark or problem.text
         findings.append(Finding(kind, location=path, detail=problem.text, subject=f"{problem.kind} {identifier}"))
 

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -45,7 +45,7 @@ def record_mounts(vault: Vault | None, mounts: Collection[str]) -> list[str]:
         return []
     entries = {mount: {"added": times.format_time(times.now())} for mount in mounts}
     try:
-        journal.update(vault, _build_path, _JOURNAL, lambda table: {**entries, **table.entries})
+        journal.update(vault, paths.observed_ca, _JOURNAL, lambda table: {**entries, **table.entries})
     except VaultError as error:
         return [f"the status may lack a PKI engine until the playbook rotate records it: {error}"]
     return []
@@ -56,7 +56,7 @@ def read_all(vault: Vault) -> dict[str, CaDates]:
     if not hasattr(vault, "server"):
         return {}
     found = {}
-    for mount in journal.read(vault, _build_path, [_JOURNAL])[_JOURNAL].entries:
+    for mount in journal.read(vault, paths.observed_ca, [_JOURNAL])[_JOURNAL].entries:
         dates = _read_dates(vault.server, mount) if _MOUNT.fullmatch(mount) else None
         if dates:
             found[mount] = dates
@@ -85,7 +85,3 @@ def _fetch_pem(server: Server, path: str) -> bytes:
     response = server.submit("get", path, None)
     data = response.body.get("data") if response.status == 200 else None
     return str(data.get("certificate") or "").encode() if isinstance(data, dict) else b""
-
-
-def _build_path(name: str, number: int) -> str:
-    return f"signing/ca/{name}{number:012d}"

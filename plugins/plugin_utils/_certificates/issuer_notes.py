@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -38,4 +38,4 @@ def read(vault: Vault, certificates: Iterable[bytes]) -> dict[bytes, str]:
 
 
 def _build_path(certificate: bytes) -> str:
-    return f"signing/issuer/{canonical.hash_bytes(certificate)}"
+    return paths.certificate_issuer(canonical.hash_bytes(certificate))

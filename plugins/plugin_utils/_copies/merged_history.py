@@ -55,14 +55,14 @@ def find_retention_changes(copy: Vault, vault: Vault) -> RetentionChanges:
     """
     missing = RetentionChanges()
 
-    copy_holds = decisions.read_holds(copy, _list_key_ids(copy, "holds/"))
+    copy_holds = decisions.read_holds(copy, _list_key_ids(copy, paths.HOLDS))
     vault_holds = decisions.read_holds(vault, copy_holds)
     decision_ids: set[str] = set()
     for key_id in copy_holds:
         release_ids = _add_holds(missing, key_id, copy_holds[key_id], vault_holds[key_id])
         decision_ids.update(release_ids)
 
-    key_ids = _list_key_ids(copy, "destroyed/")
+    key_ids = _list_key_ids(copy, paths.DESTROYED)
     key_ids -= destroyed_archives.find_marked(vault, key_ids)
     missing.marked = decisions.find_approved_for_destruction(copy, key_ids)
     mark_paths = [paths.destroyed(key_id) for key_id in missing.marked]

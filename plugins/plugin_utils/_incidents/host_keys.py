@@ -51,9 +51,9 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
         if any(record.host == host for record in assessed.key.revisions):
             proven.add(key_id)
 
-    proven |= signing_register.find_proven_by(vault, _list_names(vault, "signing/"), host)
+    proven |= signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), host)
 
-    request_paths = map(paths.recovery_request, _list_names(vault, "requests/"))
+    request_paths = map(paths.recovery_request, _list_names(vault, paths.REQUESTS))
     for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
         with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
             request_id = path.partition("/")[2]
@@ -65,7 +65,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
 
 def list_key_hosts(vault: Vault, survey: Survey) -> set[str]:
     """Return the hosts that have archived a key or registered a signing key. ``survey`` describes all archived keys."""
-    hosts = signing_register.find_hosts_with_proof(vault, _list_names(vault, "signing/"))
+    hosts = signing_register.find_hosts_with_proof(vault, _list_names(vault, paths.SIGNING))
     for assessed in survey.keys.values():
         hosts.update(record.host for record in assessed.key.revisions)
     return hosts

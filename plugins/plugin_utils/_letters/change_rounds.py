@@ -238,7 +238,7 @@ class ChangeRounds:
 
         statement_paths = list(statements)
         if not self._change.leaving:
-            statement_paths.extend(self._vault.list(f"approvals/succession/{self._subject_id}/"))
+            statement_paths.extend(self._vault.list(paths.successions_of(self._subject_id)))
         if is_prover:
             senders: list[RecordedAgent | RecoveryAgent] = [self._change.helpers[0]]
             senders += self._change.difference.desired.group.agents

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
@@ -109,7 +109,7 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
     The decision must have this purpose, and list all secret share digests in ``named_digests`` (by key ID).
     """
     candidates = []
-    for path, content in paging.walk_objects(vault, "decisions/"):
+    for path, content in paging.walk_objects(vault, paths.DECISIONS):
         # Skip pages of targets, which have the same prefix, and expired decisions.
         with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
             decision = decision_statement.verify(content, path.partition("/")[2])

@@ -161,7 +161,7 @@ def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
 
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
     """Yield (signer ID, unverified content) for each statement in the vault that names a recovery agent's successor."""
-    objects = paging.walk_objects(vault, "approvals/succession/")
+    objects = paging.walk_objects(vault, paths.SUCCESSIONS)
     return _parse_handovers((handovers.get_signer_id(path), envelope) for path, envelope in objects)
 
 

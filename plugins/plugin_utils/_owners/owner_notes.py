@@ -14,18 +14,15 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Appended to a location for a key that a rotation has generated for it.
 SUCCESSOR_SUFFIX = ".next"
-_PREFIX = "signing/owner/"
 _FORMAT = "keyops-key-owner/1"
 _MEMBERS = ("key_id", "host", "key", "key_owner")
-#: The digits of the key ID and of the host's digest in a note's name, which ends with the note's number.
-_KEY_DIGITS = 24
-_HOST_DIGITS = 16
 
 
 @dataclass(frozen=True)
@@ -63,7 +60,7 @@ def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mappin
 def read_all(vault: Vault) -> Iterable[Ownership]:
     """Return the latest note of each key on each host."""
     latest = {}
-    for note in notes.read(vault, paging.walk_paths(vault, _PREFIX), _FORMAT, _MEMBERS):
+    for note in notes.read(vault, paging.walk_paths(vault, paths.KEY_OWNERS), _FORMAT, _MEMBERS):
         ownership = Ownership(note["key_id"], note["host"], note["key"], note["key_owner"], note["created"])
         latest[ownership.key_id, ownership.host] = ownership
     return latest.values()
@@ -76,5 +73,4 @@ def _encode(ownership: Ownership, _number: int) -> bytes:
 
 
 def _build_path(host: str, key_id: str, number: int) -> str:
-    """Return a note's path. All notes have one prefix, because a vault server needs a request to list each prefix."""
-    return f"{_PREFIX}{key_id[:_KEY_DIGITS]}{notes.hash_host(host)[:_HOST_DIGITS]}{number:08}"
+    return paths.key_owner(key_id, notes.hash_host(host), number)

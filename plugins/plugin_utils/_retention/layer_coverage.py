@@ -235,7 +235,7 @@ def find_statements_with_shares(vault: Vault, key_ids: Set[str]) -> dict[str, li
 
 def _walk_statements(vault: Vault, ignored_paths: Set[str]) -> Iterator[tuple[str, bytes]]:
     """Yield the vault path and DSSE envelope of each signed statement by an agent that may contain key shares."""
-    all_paths = paging.walk_paths(vault, "approvals/")
+    all_paths = paging.walk_paths(vault, paths.APPROVALS)
     selected = (path for path in all_paths if _may_contain_shares(path) and path not in ignored_paths)
     return paging.read_each(vault, selected, 100)
 

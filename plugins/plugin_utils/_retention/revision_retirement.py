@@ -22,6 +22,7 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
@@ -186,7 +187,7 @@ def _find_covering_decision(
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
     """Return the decisions to destroy obsolete key shares that are neither expired nor closed, oldest first."""
     found = []
-    for path, content in paging.walk_objects(vault, "decisions/"):
+    for path, content in paging.walk_objects(vault, paths.DECISIONS):
         decision_id = path.partition("/")[2]
         # Objects that are only a page of targets, and expired decisions, are skipped.
         with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):

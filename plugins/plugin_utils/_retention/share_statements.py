@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 #: name, and the ID of the departing or lost agent. The ID is empty if the whole group is replaced.
 MemberRef = tuple[str, int, str, str]
 
-_PREFIXES = ("approvals/handover/", "approvals/replacement/")
+_PREFIXES = (paths.HANDOVERS, paths.REPLACEMENTS)
 _WHOLE_GROUP = ""
 
 

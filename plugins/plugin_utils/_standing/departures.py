@@ -13,15 +13,13 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 LEFT = "left"
 RETURNED = "returned"
-#: The prefix of the notes that mark the keys of such owners; each is named by its key ID.
-KEYS_PREFIX = "freezes/departed/"
 _UNFINISHED = "unfinished"
 _STATE_FORMAT = "keyops-owner-state/1"
 _KEY_FORMAT = "keyops-departed-key/1"
@@ -59,7 +57,7 @@ def add_state(vault: Vault, owner: str, state: str, reason: str) -> None:
 
 def add_keys(vault: Vault, owner: str, key_ids: Iterable[str]) -> None:
     """Mark keys as those of an owner who has left, unless they are marked already."""
-    key_ids_by_path = {KEYS_PREFIX + key_id: key_id for key_id in key_ids}
+    key_ids_by_path = {paths.departed_key(key_id): key_id for key_id in key_ids}
     objects = {}
     for path in key_ids_by_path.keys() - vault.exists(key_ids_by_path):
         objects[path] = notes.dump(_KEY_FORMAT, key_id=key_ids_by_path[path], key_owner=normalize(owner))
@@ -70,7 +68,7 @@ def find_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the IDs of the given keys whose owners have left and have not returned; none without a vault."""
     if vault is None:
         return frozenset()
-    note_paths = [KEYS_PREFIX + key_id for key_id in key_ids]
+    note_paths = [paths.departed_key(key_id) for key_id in key_ids]
     marks = list(notes.read(vault, note_paths, _KEY_FORMAT, ("key_id", "key_owner")))
     departed = find_owners(vault, (mark["key_owner"] for mark in marks))
     return frozenset(mark["key_id"] for mark in marks if mark["key_owner"] in departed)
@@ -87,18 +85,14 @@ def set_unfinished(vault: Vault, owner: str, is_unfinished: bool) -> None:
             entries.pop(normalize(owner), None)
         return entries
 
-    journal.update(vault, _build_journal_path, _UNFINISHED, revise)
+    journal.update(vault, paths.owner_journal, _UNFINISHED, revise)
 
 
 def list_unfinished(vault: Vault) -> list[str]:
     """Return the owners whose certificates remain to be revoked."""
-    return sorted(journal.read(vault, _build_journal_path, [_UNFINISHED])[_UNFINISHED].entries)
-
-
-def _build_journal_path(name: str, number: int) -> str:
-    return f"freezes/owner/{name}{number:012d}"
+    return sorted(journal.read(vault, paths.owner_journal, [_UNFINISHED])[_UNFINISHED].entries)
 
 
 def _build_state_path(owner: str, number: int) -> str:
     digest = canonical.hash_bytes(owner.encode("utf-8", "surrogatepass"))
-    return f"freezes/owner/{digest}/{number}"
+    return paths.owner_state(digest, number)

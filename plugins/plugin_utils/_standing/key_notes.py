@@ -119,7 +119,7 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> 
             _build_object_name(certificate.key_id, certificate.host)
             + canonical.hash_bytes(certificate.der)[:_KEY_DIGITS]
         )
-        certificates_by_path[paths.KNOWN_CERTIFICATES + name] = certificate
+        certificates_by_path[paths.known_certificate(name)] = certificate
 
     new_paths = certificates_by_path.keys() - vault.exists(certificates_by_path)
     objects = {}
@@ -155,7 +155,7 @@ def _read_certificate_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator
 
 def build_replacement_path(key_id: str, host: str) -> str:
     """Return the path of the vault object that exists once a rotation on this host has replaced the key."""
-    return paths.REPLACED_KEYS + _build_object_name(key_id, host)
+    return paths.replaced_key(_build_object_name(key_id, host))
 
 
 def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) -> None:
@@ -214,7 +214,7 @@ def warn_of_reappeared_keys(vault: Vault, host: str, keys: Mapping[str, str]) ->
 
 def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
     """Return the given certificate digests that the vault records as revoked."""
-    existing = vault.exists(paths.REVOKED + digest for digest in digests)
+    existing = vault.exists(paths.revocation(digest) for digest in digests)
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
@@ -250,6 +250,6 @@ def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
     ``revokers`` says, by certificate digest, who reported the revocation: ``issuer`` (the CA) or ``operator``.
     """
     objects = {
-        paths.REVOKED + digest: notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
+        paths.revocation(digest): notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
     }
     vault.create(objects)

@@ -26,11 +26,11 @@ def record(vault: Vault, host: str, certificate_paths: Mapping[str, str]) -> Non
     """Note the keys of a host that are new to the vault; ``certificate_paths`` is by key reference."""
     if not certificate_paths:
         return
-    prefix = _build_prefix(host)
-    known = set(paging.walk_paths(vault, prefix))
+    host_digest = notes.hash_host(host)
+    known = set(paging.walk_paths(vault, paths.managed_keys_of(host_digest)))
     objects = {}
     for key, certificate in certificate_paths.items():
-        path = prefix + _hash(key) + _hash(certificate)
+        path = paths.managed_key(host_digest, _hash(key) + _hash(certificate))
         if path not in known:
             objects[path] = notes.dump(_FORMAT, host=host, key=key, certificate=certificate)
     if objects:
@@ -39,7 +39,7 @@ def record(vault: Vault, host: str, certificate_paths: Mapping[str, str]) -> Non
 
 def find_undeclared(vault: Vault, host: str, declared: Collection[str]) -> dict[str, str]:
     """Return, by key reference, the latest certificate path of each managed key that is not among ``declared``."""
-    prefix = _build_prefix(host)
+    prefix = paths.managed_keys_of(notes.hash_host(host))
     declared_digests = {_hash(key) for key in declared}
     note_paths = []
     for path in paging.walk_paths(vault, prefix):
@@ -49,10 +49,6 @@ def find_undeclared(vault: Vault, host: str, declared: Collection[str]) -> dict[
     found = notes.read(vault, note_paths, _FORMAT, ("host", "key", "certificate"))
     oldest_first = sorted(found, key=lambda note: note["created"])
     return {note["key"]: note["certificate"] for note in oldest_first}
-
-
-def _build_prefix(host: str) -> str:
-    return f"{paths.MANAGED_KEYS}{notes.hash_host(host)}/"
 
 
 def _hash(location: str) -> str:

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ObjectNotFound,
     RecoveryError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     DecisionRow,
@@ -45,7 +45,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
-    released_disk_keys,
     stored_requests,
     vault_contents,
 )
@@ -63,7 +62,7 @@ ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit
 _SUBJECT_PATTERN = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER_PREFIX = "drill-"
-_SKIPPED_PREFIXES = ("requests/letter/", "requests/mailbox/", released_disk_keys.PREFIX)
+_SKIPPED_PREFIXES = (paths.LETTERS, paths.MAILBOXES, paths.DISK_REQUESTS)
 _SIGNED_PREFIX = b'{"payload":'
 _POLICY_MARKER = policy_notes.MARKER.encode()
 
@@ -158,7 +157,7 @@ def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
 
     The letters to recovery agents and the notes about disk keys that are stored among them are skipped.
     """
-    for prefix in ("requests/", "decisions/"):
+    for prefix in (paths.REQUESTS, paths.DECISIONS):
         for path in paging.walk_paths(vault, prefix):
             if not path.startswith(_SKIPPED_PREFIXES):
                 yield path
@@ -287,7 +286,7 @@ def _list_approvable_revisions(assessed: Recoverability, key_owner: str) -> list
 def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:
     """Return the unverified approvals of a recovery request, by key ID and then by agent ID."""
     approvals: dict[str, dict[str, list[bytes]]] = {}
-    for path, content in paging.walk_objects(vault, f"approvals/{request_id}/", _PAGE_SIZE):
+    for path, content in paging.walk_objects(vault, paths.approvals_of(request_id), _PAGE_SIZE):
         relative_path = path.split("/", 2)[2]
         key_id, _separator, rest = relative_path.partition("/")
         agent_id = rest.partition("/")[0]

@@ -168,9 +168,9 @@ class _ArchiveReader:
         cannot be recovered.
         """
         self._vault = vault
-        self._filter_frozen = self._build_key_filter("freezes/")
-        self._filter_held = self._build_key_filter("holds/")
-        self._filter_marked_destroyed = self._build_key_filter("destroyed/")
+        self._filter_frozen = self._build_key_filter(paths.FREEZES)
+        self._filter_held = self._build_key_filter(paths.HOLDS)
+        self._filter_marked_destroyed = self._build_key_filter(paths.DESTROYED)
         self._filter_written_off = self._build_key_filter(paths.WRITE_OFFS)
         self.invalid: list[records.RecordProblem] = []
         self.hidden: list[records.RecordProblem] = []

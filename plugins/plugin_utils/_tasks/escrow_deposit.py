@@ -191,7 +191,7 @@ def _has_all_approvals(dest: str, deposit: Vault) -> bool:
     because the digest in a copy's manifest does not cover them.
     """
     statement_paths: list[str] = []
-    for prefix in ("approvals/", "lifts/"):
+    for prefix in (paths.APPROVALS, paths.UNFREEZE_APPROVALS):
         statement_paths.extend(deposit.list(prefix))
 
     with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as previous:
@@ -303,7 +303,7 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
         for key_id, contents in numbered.read(source, build_path, key_ids).items():
             for number, content in enumerate(contents, start=1):
                 objects[build_path(key_id, number)] = content
-    frozen = {path.split("/")[1] for path in objects if path.startswith("freezes/")}
+    frozen = {path.split("/")[1] for path in objects if path.startswith(paths.FREEZES)}
 
     retired = retired_revisions.find(source, {key.key_id: key.revisions for key in keys})
     retirement_paths = []
@@ -316,7 +316,7 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
 
     unfreeze_paths: list[str] = []
     for key_id in frozen:
-        unfreeze_paths.extend(source.list(f"lifts/{key_id}/"))
+        unfreeze_paths.extend(source.list(paths.unfreeze_approvals_of(key_id)))
     objects.update(source.read(unfreeze_paths))
 
     intact = {stored_shares.convert_to_plain_path(path) for path in objects}
@@ -330,8 +330,8 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
         )
 
     # Store the records last, because a record without its sealed key and shares is not an archive.
-    deposit.create({path: content for path, content in objects.items() if not path.startswith("records/")})
-    deposit.create({path: content for path, content in objects.items() if path.startswith("records/")})
+    deposit.create({path: content for path, content in objects.items() if not path.startswith(paths.RECORDS)})
+    deposit.create({path: content for path, content in objects.items() if path.startswith(paths.RECORDS)})
 
 
 def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Record]], group: str) -> dict[str, bytes]:

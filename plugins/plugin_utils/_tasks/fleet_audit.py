@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
@@ -375,14 +375,14 @@ def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str
     try:
         lost = {head.digest for head in known_heads.find_missing_heads(task.vault)}
     except StateError as error:
-        return [Finding(PLACE_NOT_AUDITED, location="events/", detail=str(error))]
+        return [Finding(PLACE_NOT_AUDITED, location=paths.EVENTS, detail=str(error))]
     if not lost or lost & acknowledged:
         return []
 
     message = known_heads.explain_rollback(task.vault)
     if not message:
         return []
-    return [Finding(LOG_WENT_BACK, location="events/", detail=message, subject=min(lost))]
+    return [Finding(LOG_WENT_BACK, location=paths.EVENTS, detail=message, subject=min(lost))]
 
 
 def _read_mapping(value: object, option: str) -> Mapping[str, Any]:

@@ -53,7 +53,7 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
         stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]
         if not stored_freezes:
             raise ObjectNotFound(
-                f"key {key_id} is not frozen in this vault{suggest_stored(task.vault, 'records/', key_id)}"
+                f"key {key_id} is not frozen in this vault{suggest_stored(task.vault, paths.RECORDS, key_id)}"
             )
         revisions = records.read_revisions(task.vault, [key_id])[key_id]
         valid = records.list_valid(revisions)

@@ -103,8 +103,7 @@ def _get_requested_location(recovery_request: RecoveryRequest | None, key_id: st
 def _list_record_paths(vault: Vault, key_ids: Iterable[str]) -> Iterator[_RecordPaths]:
     """Yield each of these key IDs once, with the storage paths of its archive records."""
     for key_id in dict.fromkeys(key_ids):
-        prefix = paths.record(key_id, 0).removesuffix("0")
-        yield key_id, list(vault.list(prefix))
+        yield key_id, list(vault.list(paths.records_of(key_id)))
 
 
 def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Iterator[protocol.ArchiveFacts]:

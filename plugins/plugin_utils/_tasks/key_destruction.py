@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestExpired,
     VaultForbidden,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
@@ -209,8 +210,8 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
         warnings.append(f"the decision needs the approval of {agents}")
 
     if results:
-        deposit_paths = task.vault.list("deposits/", limit=100)
-        if any(not path.startswith("deposits/log/") for path in deposit_paths):
+        deposit_paths = task.vault.list(paths.DEPOSITS, limit=100)
+        if any(not path.startswith(paths.MERGED_LOGS) for path in deposit_paths):
             warnings.append("escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)")
     return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
 
@@ -245,7 +246,7 @@ def _destroy(
         keys = [(key_id, "sealed keys and shares") for key_id in sorted(changed)]
         task.log.write("destroy", "success", keys, f"decision {decision_id}: {decision.reason}")
         # Sealed keys are destroyed first: without them a key counts as destroyed, even if this run is interrupted.
-        for prefix in ("sealed/", "shares/", "layered/"):
+        for prefix in (paths.SEALED_KEYS, paths.SHARES, paths.LAYERED_SHARES):
             task.vault.destroy([path for path in existing if path.startswith(prefix)])
 
     rows = []

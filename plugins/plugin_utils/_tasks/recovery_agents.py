@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ObjectNotFound,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import compute_freeze_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
@@ -171,7 +171,7 @@ def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, St
         check_reason(reason)
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
-            suggestion = suggest_stored(task.vault, "freezes/", key_id)
+            suggestion = suggest_stored(task.vault, paths.FREEZES, key_id)
             remedy = offer("Correct the key ID, or run this without it", "correct")
             raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}. {remedy}")
         steps[key_id] = Step("unfreeze", compute_freeze_id(key_id, contents), key_id=key_id, reason=reason)

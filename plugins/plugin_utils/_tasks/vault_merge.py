@@ -42,11 +42,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 _SWITCH_VALUES = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
 _AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
 #: The vault prefixes under which agents store their signed statements.
-_STATEMENT_PREFIXES = ("approvals/", "lifts/")
+_STATEMENT_PREFIXES = (paths.APPROVALS, paths.UNFREEZE_APPROVALS)
 #: The number of statements in memory at once. Some have half a megabyte.
 _PAGE_SIZE = 8
 #: These objects need no merging, because the next run of the playbook agents writes them again.
-_REGENERATED_PREFIXES = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
+_REGENERATED_PREFIXES = (paths.AGENT_STATES, paths.HANDOVER_STATES, paths.ALARMS)
 
 
 @dataclass
@@ -297,7 +297,7 @@ def _list_warnings(
 
 def _list_records_and_freezes(vault: Vault) -> set[str]:
     """Return the vault paths of all archive records, and of all freezes (blocks on the recovery of a key)."""
-    return set(vault.list("records/") + vault.list("freezes/"))
+    return set(vault.list(paths.RECORDS) + vault.list(paths.FREEZES))
 
 
 def _get_series_prefix(path: str) -> str:
