@@ -257,10 +257,12 @@ def test_only_one_file_spells_vault_paths() -> None:
 
 
 def test_only_one_file_uses_private_parts_of_ansible() -> None:
-    members = r"\.(_connection|_display|_play_context|_shared_loader_obj|_execute_module|raw_get|get_play|get_ds)\b"
+    members = r"\.(_display|_play_context|_shared_loader_obj|_execute_module|raw_get|get_play|get_ds)\b"
     assert find_files_with(members) == {"ansible_internals.py"}
     plugins = [path for path in files() if path.parent.name in ("action", "callback", "lookup", "_ansible")]
-    assert [path.name for path in plugins if re.search(r"\._task\b", path.read_text())] == ["ansible_internals.py"]
+    assert [path.name for path in plugins if re.search(r"\._(task|connection)\b", path.read_text())] == [
+        "ansible_internals.py"
+    ]
     assert find_files_with(r"(from|import) ansible\.(_|executor|inventory|playbook|template|vars)") == {
         "ansible_internals.py"
     }

@@ -91,7 +91,7 @@ class TwoVaults(LifecycleAction):
     errors: ClassVar[list[KeyopsError]] = []
 
     def __init__(self, **args: object) -> None:
-        self._task, self._connection = Task(**args), None
+        self._task, self._connection, self._templar = Task(**args), None, None
         self.sent: dict = {}
 
     def _require_pipelining(self) -> None:
