@@ -78,7 +78,7 @@ SAFE = {
     "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_sign_and_write_csrs": NO_KEY},
     "module_utils/_certification/installed_certificates.py": {"store": STATE},
-    "module_utils/_certification/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
+    "module_utils/_stores/tokens/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
     "module_utils/_tasks/key_certificate.py": {
         "_write_files": NO_KEY,
         "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",

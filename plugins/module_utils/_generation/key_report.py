@@ -10,9 +10,9 @@ import os
 import pwd
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypedDict
+from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import ExistingKey, PlannedAction
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, PlannedAction
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     NEW_MODE,
@@ -85,9 +85,8 @@ def _predict_facts(decision: PlannedAction, before: KeyDescription) -> KeyDescri
         after["algorithm"] = spec.new_algorithm
         after["usage"] = spec.usage
 
-    if spec.token is not None:
-        object_id = spec.token.uri.object_id
-        after["object_id"] = object_id.hex() if object_id else None
+    after.update(cast(KeyDescription, spec.details))
+    if not spec.kind.capabilities.has_permissions:
         return after
 
     if is_new:
@@ -165,8 +164,8 @@ def _describe_key(existing: ExistingKey | None) -> KeyDescription:
     facts["usage"] = existing.usage
     facts["public_key"] = pem.write("PUBLIC KEY", existing.facts.public_key).decode("ascii")
     facts["encrypted"] = existing.encrypted
+    facts.update(cast(KeyDescription, existing.details))
     if existing.file is None:
-        facts["object_id"] = existing.token_pair.private.object_id
         return facts
     facts["mode"] = f"{existing.file.mode:04o}"
     facts["owner"] = existing.file.owner

@@ -10,11 +10,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def read(location: str) -> KeyFileFacts:
-    """Return the attributes of the key file at a location. They are unknown for a token or an unreadable file."""
-    if reference.is_token(location):
+    """Return the attributes of the key file at a location. They are unknown without a readable file."""
+    if not KeyLocation.parse(location).capabilities.has_permissions:
         return UNKNOWN_FILE
     try:
         existing = safe_files.read_key_file(reference.parse_path(location).path)

@@ -46,13 +46,13 @@ class Options(StateDirOptions, PolicyOptions):
     keys: list[KeyItem]
 
 
-class _TokenDescription(TypedDict, total=False):
+class StoreDetails(TypedDict, total=False):
     """The member that only keys on tokens have."""
 
     object_id: str | None
 
 
-class KeyDescription(_TokenDescription):
+class KeyDescription(StoreDetails):
     """The public facts of a key; all are None if there is no key."""
 
     key_id: str | None

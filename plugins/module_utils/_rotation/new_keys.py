@@ -12,10 +12,10 @@ from collections.abc import Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
@@ -42,8 +42,8 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
 
 
 def _is_missing(check: NewKeyCheck) -> bool:
-    """Return whether the key has yet to be generated. A key on a token counts as missing until it has a CSR."""
-    path = check["request"] if reference.is_token(check["key"]) else check["key"]
+    """Return whether the key has yet to be generated. A key without a file counts as missing until it has a CSR."""
+    path = KeyLocation.parse(check["key"]).file or check["request"]
     return not os.path.lexists(path)
 
 

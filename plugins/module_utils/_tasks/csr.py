@@ -22,8 +22,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -33,11 +33,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 
 #: Even a CSR with thousands of names is smaller.
@@ -55,7 +56,7 @@ class _CsrPlan:
 
     Attributes:
         path, mode: The CSR file's path and mode. Without a mode, an existing file keeps its own.
-        key: A ``PrivateKey`` or ``TokenKey``. If it is missing in check mode, this and all later fields are None.
+        key: If it is missing in check mode, this and all later fields are None.
         content: The desired content of the CSR.
         existing, before: The existing CSR file, and its content if it verifies.
         statement: The statement of possession of a key that cannot sign.
@@ -64,7 +65,7 @@ class _CsrPlan:
     item: protocol.KeyItem = field(repr=False)
     path: str
     mode: int | None
-    key: Any = None
+    key: ProvingKey | None = None
     usage: str | None = None
     content: csr_profiles.Content | None = None
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
@@ -95,8 +96,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirme
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
-        tokens = _open_tokens(task, state_dir, stack)
-        plans = [_plan_item(item, state_dir, task.check_mode, tokens) for item in task.params["keys"]]  # 1
+        stores = _open_stores(task, state_dir, stack)
+        plans = [_plan_item(item, state_dir, task.check_mode, stores) for item in task.params["keys"]]  # 1
         if task.step == protocol.WRITE_IF_CONFIRMED.name:
             unconfirmed = _list_unconfirmed_archives(plans, state_dir, task.read_relay(protocol.WRITE_IF_CONFIRMED))
             if unconfirmed:
@@ -104,8 +105,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirme
         return _apply_plans(task, plans)
 
 
-def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
-    """Open the PKCS#11 tokens of the task's keys until ``stack`` closes; return an object to access them, or None."""
+def _open_stores(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> keys.Stores:
+    """Open the stores of the task's keys, and of those that sign for them, until ``stack`` closes."""
     all_keys: list[protocol.KeyAccess] = []
     for item in task.params["keys"]:
         all_keys.append(item)
@@ -113,18 +114,13 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
         if possession is not None:
             all_keys.append(possession)
 
-    token_keys = []
     for key in all_keys:
-        if reference.is_token(key["key"]):
-            token_keys.append(key)
-        elif key.get("pin") is not None:
-            raise OptionError(f"{key['key']}: pin: a key file has a passphrase, not a PIN: give passphrase")
-    if not token_keys:
-        return None
-    # Not at the top: key files do not need the token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.signing import TokenKeys
+        keys.check_secrets(key)
 
-    return stack.enter_context(TokenKeys(token_keys, state_dir, task.check_mode))
+    stores = {}
+    for kind, group in group_by_kind(all_keys, lambda key: KeyLocation.parse(key["key"]).kind).items():
+        stores[kind] = open_store(kind, StoreContext(group, state_dir, task.check_mode, stack))
+    return stores
 
 
 def _list_unconfirmed_archives(
@@ -172,7 +168,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every CSR has an absolute path of its own that is not a key file."""
     conflicts = {}
     for item in items:
-        if not reference.is_token(item["key"]):
+        if KeyLocation.parse(item["key"]).file is not None:
             key_path = reference.parse_path(item["key"]).path
             conflicts[os.path.realpath(key_path)] = "is a key file"
 
@@ -185,32 +181,26 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
         conflicts[real_path] = "is named twice"
 
 
-def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
-    """Check one key's options, and return the desired and the existing CSR; name the key in any error.
-
-    ``tokens`` gives access to the open PKCS#11 tokens, if any.
-    """
+def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores: keys.Stores) -> _CsrPlan:
+    """Check one key's options, and return the desired and the existing CSR; name the key in any error."""
     try:
-        return _build_plan(item, state_dir, check_mode, tokens)
+        return _build_plan(item, state_dir, check_mode, stores)
     except KeyopsError as error:
         raise type(error)(f"{item['key']}: {error}") from error
 
 
-def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
-    """Check one key's options, and return the desired and the existing CSR.
-
-    ``tokens`` gives access to the open PKCS#11 tokens, if any.
-    """
+def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores: keys.Stores) -> _CsrPlan:
+    """Check one key's options, and return the desired and the existing CSR."""
     path = os.path.normpath(item["path"])
     mode = _parse_mode(item["mode"])
-    key = keys.read_key(item, check_mode, tokens)
+    key = keys.read_key(item, check_mode, stores)
     if key is None:
         csr_profiles.parse_names(item)  # validates the names
         return _CsrPlan(item, path, mode)
 
     usage = keys.determine_usage(item, key)
     warning = keys.check_archived(item, key, usage, state_dir, check_mode)
-    statement = keys.read_possession_statement(item, key, tokens)
+    statement = keys.read_possession_statement(item, key, stores)
     content = keys.build_csr_content(item, key, usage, statement)
 
     parse = statement.read if statement else csr_profiles.read
@@ -296,23 +286,7 @@ def _sign_csr(plan: _CsrPlan) -> bytes:
         raise AssertionError("only items that are signed come here")
     if plan.statement is not None:
         return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
-    if not isinstance(plan.key, PrivateKey):
-        return bytes(plan.key.build_csr(plan.content))
-
-    content = plan.content
-    facts = plan.key.facts
-    key = key_file.validate_and_load(plan.key)
-    if not (content.challenge_password or cannot_sign(facts.algorithm)):
-        return csr_profiles.write(content, key)
-    # cryptography can neither omit the signature nor choose an attribute's string type. Not at the top: both are rare.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import external_csr, possession_statement
-
-    if cannot_sign(facts.algorithm):
-        return external_csr.write_unsigned(content, facts.public_key)
-    signer = possession_statement.build_signer(key)
-    return external_csr.write(
-        content, facts.public_key, facts.algorithm, lambda info: signer.sign(info, content.signature_hash)
-    )
+    return plan.key.build_csr(plan.content)
 
 
 def _build_row(plan: _CsrPlan, changed: bool, written: bytes | None) -> protocol.Row:
@@ -332,7 +306,7 @@ def _build_row(plan: _CsrPlan, changed: bool, written: bytes | None) -> protocol
         "extensions": None,
         "request": None,
     }
-    if plan.content is None:  # the key does not exist yet
+    if plan.key is None or plan.content is None:  # the key does not exist yet
         return row
 
     facts = plan.content.describe()

@@ -18,6 +18,7 @@ Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
@@ -43,16 +44,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     path_in_errors,
-    read_content,
     read_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import SUCCESSOR_SUFFIX, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
 
@@ -111,22 +113,32 @@ def _describe_error(error: KeyopsError) -> ErrorRow:
 
 
 def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRow]:
-    """Answer each of the controller's challenges with the key file of its item."""
-    # Not at the top: most keys sign their CSRs.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-
+    """Answer each of the controller's challenges with the key of its item."""
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     items_by_path = {item["certificate"]: item for item in task.params["keys"]}
     rows: list[protocol.ProofRow] = []
     for request in task.read_relay(protocol.PROVE):
         item = items_by_path[request["path"]]
         try:
-            path = reference.parse_path(item["key"] or "").path
-            key = key_file.validate_and_load(key_bundles.load(read_content(path), item["passphrase"]))
-            answer = possession.answer_challenge(key, request["key_id"], request["challenge"])
-            rows.append({"answer": answer, "problem": ""})
+            rows.append({"answer": _answer_challenge(item, request, state_dir), "problem": ""})
         except KeyopsError as error:
             rows.append({"answer": "", "problem": str(error)})
     return rows
+
+
+def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, state_dir: str) -> str:
+    """Open the store of an item's key, and return the key's answer to a challenge."""
+    # Not at the top: most keys sign their CSRs.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+
+    access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=None)
+    with contextlib.ExitStack() as stack:
+        context = StoreContext([access], state_dir, read_only=True, stack=stack)
+        key = open_store(KeyLocation.parse(access["key"]).kind, context).find_proving_key(access)
+        if key is None:
+            raise explain_missing_key()
+        return key.answer_challenge(request["key_id"], request["challenge"])
 
 
 def _update_challenges(task: HostTask[protocol.Options]) -> None:
@@ -264,7 +276,7 @@ def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
             read_facts(item["key"], item["passphrase"])  # reports a missing password
         _refuse_unparsable(bundle, path)
         return replace(bundle, parts=tuple(bundle.certificates))
-    if not path.endswith(".next"):
+    if not path.endswith(SUCCESSOR_SUFFIX):
         file = _read_file_of_kind(path, certificate_parts.CERTIFICATE)
         _refuse_unparsable(file, path)
         return file

@@ -4,7 +4,7 @@
 """The host side of private_key: generate, keep, replace or remove a host's keys in one pass.
 
 1. Validate every option.
-2. Find the existing keys in files (keys_in_files.py, keys_in_age_files.py) and on tokens (keys_on_tokens.py).
+2. Have each store find its existing keys (_generation/store.py).
 3. Decide what to do with each key (key_plan.py).
 4. Ask the controller about keys that may be destroyed only if their archive is confirmed, or only if no other host
    uses them (key_removal.py). Nothing is changed until it has answered.
@@ -17,32 +17,38 @@ The next run continues after one that was killed in 5. Of two concurrent runs, o
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
-    AppliedDecision,
-    ExistingKey,
-    KeySpec,
-    KeyStorage,
-    PlannedAction,
     add_removals,
     decide,
     read_key_specs,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
+    AppliedDecision,
+    ExistingKey,
+    GeneratingStore,
+    KeySpec,
+    PlannedAction,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.generation import FileStorage
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import (
+    StoreContext,
+    group_by_kind,
+    map_by_kind,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.generation import open_store
 
-_Item = TypeVar("_Item", KeySpec, PlannedAction)
-_Result = TypeVar("_Result")
+_Stores = Mapping[StoreKind, GeneratingStore]
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -52,19 +58,22 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         KeyopsError: Nothing was changed, unless the disk or a token failed.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    specs = read_key_specs(task.params["keys"])  # 1
+    items = task.params["keys"]
+    read_only = task.check_mode or task.step == protocol.PROVE.name
     with contextlib.ExitStack() as stack:
-        read_only = task.check_mode or task.step == protocol.PROVE.name
-        storages = _KeyStorages(specs, state_dir, read_only, stack)
+        stores = {}
+        for kind, group in group_by_kind(items, lambda item: KeyLocation.of_item(item).kind).items():
+            stores[kind] = open_store(kind, StoreContext(group, state_dir, read_only, stack))
+        specs = read_key_specs(items, stores)  # 1
         if task.step == protocol.PROVE.name:
             request = task.read_relay(protocol.PROVE)
-            proofs = _build_signing_proofs(specs, storages, request["prove"])
+            proofs = _build_signing_proofs(specs, stores, request["prove"])
             return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
-        return _provision(task, specs, storages, state_dir)
+        return _provision(task, specs, stores, state_dir)
 
 
 def _provision(
-    task: HostTask[protocol.Options], specs: list[KeySpec], storages: _KeyStorages, state_dir: str
+    task: HostTask[protocol.Options], specs: list[KeySpec], stores: _Stores, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
     """Generate, keep, replace or remove private keys, or change nothing and ask the controller first.
 
@@ -74,11 +83,8 @@ def _provision(
     request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
 
     expected_locations = set(request.get("belongs", ()))
-    if storages.age:
-        receipted = _receipts.read_expected_keys(state_dir, [spec.key for spec in specs if spec.is_age])
-        specs = storages.age.expand(specs, expected_locations.union(receipted))
-        expected_locations.update(storages.age.incomplete)
-    existing_keys = storages.find_keys(specs)  # 2
+    specs = _expand_specs(specs, stores, expected_locations)
+    existing_keys = _find_keys(specs, stores)  # 2
     missing = [spec.key for spec, key in zip(specs, existing_keys) if key is None]
     receipts: list[Receipt] = []
     warnings: list[str] = []
@@ -89,11 +95,11 @@ def _provision(
 
     decisions = []
     for spec, key in zip(specs, existing_keys):
-        decisions.append(decide(spec, key, storages.get_storage(spec), spec.key in expected_locations))  # 3
+        decisions.append(decide(spec, key, stores[spec.kind], spec.key in expected_locations))  # 3
     decisions = add_removals(decisions, state_dir)
     for decision in decisions:
         if decision.action not in ("none", "lose"):
-            storages.get_storage(decision.spec).check_decision(decision)
+            stores[decision.spec.kind].check_decision(decision)
 
     question = _ask_for_locations(decisions, receipts) if request.get("locate") else None
     if question is not None:
@@ -115,13 +121,13 @@ def _provision(
     if task.check_mode:
         outcomes = [key_report.report_predicted(decision) for decision in decisions]
     else:
-        applied = storages.map_by_storage(
-            decisions, lambda storage, batch: _apply_decisions(storage, batch, proofs)
-        )  # 5
+        applied = _apply_decisions(decisions, stores)  # 5
+        proofs = _list_new_proofs(applied)
         outcomes = [key_report.report_applied(decision, key) for decision, key in applied]  # 6
         _release_receipts(decisions, receipts, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
-    warnings += storages.list_warnings()
+    for store in stores.values():
+        warnings += store.list_generation_warnings()
 
     reply = protocol.ProvisionReply()
     if proofs:
@@ -185,85 +191,42 @@ def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Rec
     _receipts.update_locations(state_dir, moves)
 
 
-class _KeyStorages:
-    """The storages of a task's keys: files, and tokens if an item names one."""
-
-    def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
-        """Prepare access to the key files, and open the tokens that ``specs`` name; ``stack`` closes them."""
-        self._files = FileStorage(state_dir, read_only)
-        self.age = None
-        if any(spec.is_age for spec in specs):
-            # Not at the top: most hosts have no age identities.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.generation import (
-                AgeStorage,
-            )
-
-            self.age = AgeStorage(state_dir, read_only)
-        self._tokens = None
-        on_tokens = [spec for spec in specs if spec.token is not None]
-        if on_tokens:
-            # Not at the top: key files need no token code.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation import (
-                TokenStorage,
-            )
-
-            self._tokens = stack.enter_context(TokenStorage(on_tokens, state_dir, read_only))
-
-    def get_storage(self, spec: KeySpec) -> KeyStorage:
-        """Return the storage that handles this key: the files or the tokens."""
-        if spec.is_age:
-            return cast(KeyStorage, self.age)
-        if spec.token is None:
-            return self._files
-        return cast(KeyStorage, self._tokens)
-
-    def list_warnings(self) -> list[str]:
-        """Return the warnings about new key files, and about keys on tokens."""
-        warnings = []
-        for storage in (self._files, self.age, self._tokens):
-            if storage:
-                warnings += storage.warnings
-        return warnings
-
-    def find_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
-        """Return the existing key, or None, for each requested key."""
-        return self.map_by_storage(specs, lambda storage, batch: storage.find_existing_keys(batch))
-
-    def map_by_storage(
-        self, items: Sequence[_Item], work: Callable[[KeyStorage, list[_Item]], Sequence[_Result]]
-    ) -> list[_Result]:
-        """Call ``work`` for the items on tokens, then for those in files; return the results in the items' order."""
-        results: dict[int, _Result] = {}
-        for storage in (self._tokens, self._files, self.age):
-            if storage is None:
-                continue
-            indexes = [index for index, item in enumerate(items) if self.get_storage(_get_key_spec(item)) is storage]
-            if indexes:
-                batch_results = work(storage, [items[index] for index in indexes])
-                results.update(zip(indexes, batch_results))
-        return [results[index] for index in range(len(items))]
+def _expand_specs(specs: Sequence[KeySpec], stores: _Stores, expected: Collection[str]) -> list[KeySpec]:
+    """Return one spec for each item, and then those of the further keys that items stand for."""
+    expanded = map_by_kind(
+        specs, lambda spec: spec.kind, lambda kind, group: stores[kind].expand_specs(group, expected)
+    )
+    all_specs = [of_item[0] for of_item in expanded]
+    for of_item in expanded:
+        all_specs += of_item[1:]
+    return all_specs
 
 
-def _get_key_spec(item: KeySpec | PlannedAction) -> KeySpec:
-    """Return a key's validated options, given either these or its planned action."""
-    return item.spec if isinstance(item, PlannedAction) else item
+def _find_keys(specs: Sequence[KeySpec], stores: _Stores) -> list[ExistingKey | None]:
+    """Return the existing key, or None, for each spec."""
+    return map_by_kind(specs, lambda spec: spec.kind, lambda kind, group: stores[kind].find_existing_keys(group))
 
 
-def _apply_decisions(
-    storage: KeyStorage, decisions: list[PlannedAction], proofs: dict[str, str]
-) -> list[AppliedDecision]:
-    """Carry out the planned actions on keys, and add new signing keys' proofs of possession to ``proofs``."""
-    applied, new_proofs = storage.apply_decisions(decisions)
-    proofs.update(new_proofs)
-    return applied
+def _apply_decisions(decisions: Sequence[PlannedAction], stores: _Stores) -> list[AppliedDecision]:
+    """Have each store carry out the planned actions on its keys."""
+    return map_by_kind(decisions, lambda item: item.spec.kind, lambda kind, group: stores[kind].apply_decisions(group))
 
 
-def _build_signing_proofs(specs: Sequence[KeySpec], storages: _KeyStorages, key_ids: list[str]) -> dict[str, str]:
+def _list_new_proofs(applied: Sequence[AppliedDecision]) -> dict[str, str]:
+    """Return, by key ID, the base64 proofs of possession of the new signing keys."""
+    proofs = {}
+    for _decision, key in applied:
+        if key is not None and key.signing_proof is not None:
+            proofs[key.facts.key_id] = canonical.encode_base64(key.signing_proof)
+    return proofs
+
+
+def _build_signing_proofs(specs: Sequence[KeySpec], stores: _Stores, key_ids: list[str]) -> dict[str, str]:
     """Return, for the existing keys with these IDs, each key's signed statement that it is a signing key."""
     proofs = {}
-    for spec, key in zip(specs, storages.find_keys(specs)):
+    for spec, key in zip(specs, _find_keys(specs, stores)):
         if key is not None and key.facts.key_id in key_ids:
-            proof = storages.get_storage(spec).build_signing_proof(spec, key)
+            proof = stores[spec.kind].build_signing_proof(spec, key)
             if proof is not None:
                 proofs[key.facts.key_id] = canonical.encode_base64(proof)
     return proofs
@@ -287,7 +250,7 @@ def _ask_for_confirmation(
         removal = decision.removal
         if removal and removal.needs_archive:
             question.setdefault("unconfirmed", []).append(_describe_removal(removal))
-        if removal and checks_users and decision.spec.token is not None:
+        if removal and checks_users and decision.spec.kind.capabilities.can_be_shared_by_hosts:
             question.setdefault("on_tokens", {})[removal.key] = removal.key_id
     return question or None
 
@@ -300,8 +263,9 @@ def _report_pending(decisions: Sequence[PlannedAction], request: protocol.Provis
 
 
 def _spare_if_shared(decision: PlannedAction, unshared: Sequence[str]) -> PlannedAction:
-    """Return the planned action, unless it destroys a key on a token that the controller has not found unshared."""
-    if decision.removal is None or decision.spec.token is None or decision.removal.key_id in unshared:
+    """Return the planned action, unless it destroys a key that may be shared and is not among ``unshared``."""
+    may_be_shared = decision.spec.kind.capabilities.can_be_shared_by_hosts
+    if decision.removal is None or not may_be_shared or decision.removal.key_id in unshared:
         return decision
     if decision.action == "replace":  # the controller refuses to replace a shared key, so it has seen another one
         raise KeyExists(f"{decision.spec.key}: another run has changed this key meanwhile; run again")

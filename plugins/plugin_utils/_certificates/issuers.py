@@ -135,7 +135,7 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
         item["usage"] = key["usage"]
     if key.get("rotation_dir"):
         item["rotation_dir"] = key["rotation_dir"]
-    if is_token(str(key.get("key"))):
+    if is_token(str(key.get("key"))):  # a released default, which only tokens have
         item["renew_days"] = _RENEW_DAYS
 
     # The role rotate adds these two members. Users cannot declare them, so they are not in DeclaredKey.

@@ -23,12 +23,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PossessionNotProven,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
     PROVE,
     ProofRequest,
     ProofRow,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     CallStep,
@@ -52,7 +53,7 @@ def check_supported(plan: CertificatePlan, predicted: PredictedKey | None) -> No
         issuer.check_subject_key(SubjectKey(predicted.algorithm or "", predicted.has_statement))
 
     key = plan.item["key"]
-    if _needs_challenge(plan) and (not key or reference.is_token(key)):
+    if _needs_challenge(plan) and not (key and KeyLocation.parse(key).capabilities.can_answer_challenges):
         raise OptionError("key: a key that cannot sign its CSR must answer a challenge; give the path of its key file")
 
 

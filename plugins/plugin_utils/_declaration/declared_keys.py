@@ -16,9 +16,9 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items, key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
@@ -201,13 +201,16 @@ def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
         _require_usage(item, warn)
         return typed.is_archived(item)
     if module == "key_rotation":
-        # Rotation finds a key on a token by its label alone, so it skips a URI that selects the key by its ID.
-        location = str(item.get("key", ""))
-        uri_path = location.partition("?")[0]
-        return not is_token(location) or "id=" not in uri_path
+        location = _parse_location(item)
+        return location.kind.can_rename(location.text)
     if module == "csr":
         return "request" in item
     return True
+
+
+def _parse_location(item: DeclaredKey) -> KeyLocation:
+    """Return the location of a key in the user's list. The modules report a missing one."""
+    return KeyLocation.parse(str(item.get("key", "")))
 
 
 def _require_usage(item: DeclaredKey, warn: Warn) -> None:
@@ -272,8 +275,8 @@ def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
     if may_destroy and request.get("path"):
         options["certificates"] = [*item.get("certificates", ()), request["path"]]
 
-    # A token decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
-    if is_token(str(item.get("key", ""))) and item.get("usage") in NONSIGNING:
+    # Such a store decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
+    if _parse_location(item).capabilities.enforces_key_attributes and item.get("usage") in NONSIGNING:
         if "archive" in item:
             options["archive"] = item["archive"]
         if "request" in item:

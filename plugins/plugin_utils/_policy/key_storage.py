@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_evaluation import Violations
@@ -20,15 +20,17 @@ _FILE_FIELDS = {"mode": int, "owner": str, "group": str, "encrypted": bool}
 
 def evaluate(policy: Policy, usage: str, location: str, file: KeyFileFacts) -> Violations:
     """Return the violations of ``protection`` and, for a key in a file, of the rules for files."""
-    if reference.is_token(location):
-        return policy_evaluation.evaluate_protection(policy, usage, "token")
+    capabilities = KeyLocation.parse(location).capabilities
+    of_store = policy_evaluation.evaluate_protection(policy, usage, capabilities.protection)
+    if not capabilities.has_permissions:
+        return of_store
 
     owner = file["owner"] and escape_controls(file["owner"])
     group = file["group"] and escape_controls(file["group"])
     of_file = policy_evaluation.evaluate_file(
         policy, usage, mode=file["mode"], owner=owner, group=group, encrypted=file["encrypted"]
     )
-    return policy_evaluation.evaluate_protection(policy, usage, "file") + of_file
+    return of_store + of_file
 
 
 def check_reported(file: object) -> None:

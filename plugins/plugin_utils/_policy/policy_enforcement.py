@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Po
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
@@ -119,12 +121,13 @@ def _evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Vio
         return violations
 
     violations += policy_evaluation.evaluate_algorithm(policy, usage, item["algorithm"])
-    if _is_on_token(item["key"]):
-        violations += policy_evaluation.evaluate_protection(policy, usage, "token")
+    capabilities = _get_capabilities(item["key"])
+    violations += policy_evaluation.evaluate_protection(policy, usage, capabilities.protection)
+    if capabilities.enforces_key_attributes:
         violations += _evaluate_token_options(policy, item)
+    if not capabilities.has_permissions:
         return violations
 
-    violations += policy_evaluation.evaluate_protection(policy, usage, "file")
     violations += policy_evaluation.evaluate_file(
         policy,
         usage,
@@ -159,7 +162,8 @@ def _require_archivable_token_keys(policy: Policy, items: Iterable[private_key.K
     then generates the key only if it can be archived.
     """
     for item in items:
-        if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
+        is_decided_now = _get_capabilities(item["key"]).enforces_key_attributes
+        if is_decided_now and item["state"] == "present" and item.get("archive") == "possible":
             rule = policy.get_rules(item["usage"]).get("archive")
             if rule and rule.enforced and rule.value == "required":
                 item["archive"] = "required"
@@ -188,7 +192,7 @@ def _depends_on_host(policy: Policy, item: private_key.KeyItem) -> bool:
 
     rules = policy.get_rules(item["usage"])
     may_keep_existing_key = item["regenerate"] in ("never", "partial_idempotence")
-    if not _is_on_token(item["key"]):
+    if _get_capabilities(item["key"]).has_permissions:
         if "owners" in rules and item["owner"] is None:
             return True
         if "groups" in rules and item["group"] is None:
@@ -218,7 +222,7 @@ def _evaluate_prediction(
 def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: private_key.Row) -> list[Violation]:
     """Return the policy violations in the algorithm and file attributes that the host predicts for one key."""
     violations = list(policy_evaluation.evaluate_algorithm(policy, row["usage"], row["algorithm"]))
-    if _is_on_token(row["key"]):
+    if not _get_capabilities(row["key"]).has_permissions:
         return violations
 
     violations += policy_evaluation.evaluate_file(
@@ -344,9 +348,8 @@ def build_archive_check(option: object) -> Callable[[str | None], ErrorRow | Non
 # --- helpers -----------------------------------------------------------------------------------------------------
 
 
-def _is_on_token(key_location: str) -> bool:
-    """Return whether a key's location is a PKCS#11 URI rather than a file path."""
-    return key_location.lower().startswith("pkcs11:")
+def _get_capabilities(location: str) -> Capabilities:
+    return KeyLocation.parse(location).capabilities
 
 
 def _parse_mode(text: str | None) -> int | None:

@@ -17,8 +17,8 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 
 #: An item of any module's option ``keys``.
@@ -165,8 +165,9 @@ def _blame(result: TaskResult, batch: Sequence[Item], all_items: Sequence[Item])
     if "lost_keys" in result:
         return dict.fromkeys(result["lost_keys"], error)
     if has_error_class(result, (_errors.WrongPin,)):  # another attempt could lock the token
-        on_tokens = [item["key"] for item in all_items if is_token(item["key"])]
-        return dict.fromkeys(on_tokens or [item["key"] for item in batch], error)
+        locations = [KeyLocation.parse(item["key"]) for item in all_items]
+        with_pin = [location.text for location in locations if location.capabilities.unlocked_by == "pin"]
+        return dict.fromkeys(with_pin or [item["key"] for item in batch], error)
     if len(batch) == 1:
         return {batch[0]["key"]: error}
 

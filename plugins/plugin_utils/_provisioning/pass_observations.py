@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
     ObservedKey,
@@ -56,7 +57,7 @@ class PassObservations:
         certified = self._list_certified()
         for item in self.params["generate"]:
             key = item["key"]
-            if item["state"] != "present" or not item["certificate"] or key.endswith(".next"):
+            if item["state"] != "present" or not item["certificate"] or KeyLocation.parse(key).is_successor:
                 continue
             observed = keys.setdefault(key, ObservedKey())
             observed.ahead = self.params["ahead"]

@@ -28,9 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ba
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -213,7 +214,7 @@ def _call_host(
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
-    if any(reference.is_token(item["key"]) for item in task.params["keys"]):
+    if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in task.params["keys"]):
         relay = {**relay, "unshared": []}
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
     reply = task.call(protocol.PROVISION, request)

@@ -53,6 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
     Options,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -486,7 +487,7 @@ def _record_managed_keys(task: _Task) -> list[str]:
         return []
     certificate_paths = {}
     for key, path in _list_certificate_paths(task.params["generate"]).items():
-        if not key.endswith(".next"):  # a successor that the user's own tasks prepare
+        if not KeyLocation.parse(key).is_successor:  # a successor that the user's own tasks prepare
             certificate_paths[key] = path
     try:
         managed_keys.record(task.vault, task.host, certificate_paths)

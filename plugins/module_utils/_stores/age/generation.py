@@ -3,8 +3,8 @@
 
 """Generate, keep and remove age identities for private_key.
 
-An item for a file stands for its first identity. ``expand`` adds a spec for every other identity that needs a decision,
-so that key_plan.py and key_removal.py treat each like any other key.
+An item for a file stands for its first identity. ``expand_specs`` adds a spec for every other identity that needs a
+decision, so that key_plan.py and key_removal.py treat each like any other key.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     AppliedDecision,
     ExistingKey,
     KeySpec,
@@ -26,21 +26,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.generation import FileStorage
 
 
 class AgeStorage(FileStorage):
-    """The ``KeyStorage`` for age identities.
+    """The ``GeneratingStore`` for age identities."""
 
-    Attributes:
-        incomplete: The ``key`` of each item whose file has lost an identity.
-    """
-
-    def __init__(self, state_dir: str, read_only: bool) -> None:
+    def __init__(self, context: StoreContext) -> None:
         """Prepare to manage identity files."""
-        super().__init__(state_dir, read_only)
-        self.incomplete: set[str] = set()
+        super().__init__(context)
         self._files: dict[str, age_files.IdentityFile] = {}
 
     def _get_file(self, spec: KeySpec) -> age_files.IdentityFile:
@@ -50,19 +47,16 @@ class AgeStorage(FileStorage):
             self._files[path] = age_files.read(path)
         return self._files[path]
 
-    def expand(self, specs: Sequence[KeySpec], expected: Collection[str]) -> list[KeySpec]:
-        """Return one spec for each of these, and then one for each further identity that is missing or to be removed.
+    def complete_spec(self, spec: KeySpec, item: KeyItem) -> KeySpec:
+        """Return the spec with the file's path, and the only algorithm that identities have."""
+        return replace(super().complete_spec(spec, item), algorithm="x25519")
 
-        ``expected`` has the locations of archived keys.
-        """
+    def expand_specs(self, specs: Sequence[KeySpec], expected: Collection[str]) -> list[list[KeySpec]]:
+        """Return each spec, followed by one for each further identity that is missing or to be removed."""
+        receipted = _receipts.read_expected_keys(self._state_dir, [spec.key for spec in specs])
+        all_expected = {*expected, *receipted}
         listed = {spec.path for spec in specs}
-        own_specs = []
-        further_specs = []
-        for spec in specs:
-            own, *further = self._expand_item(spec, expected, listed) if spec.is_age else [spec]
-            own_specs.append(own)
-            further_specs += further
-        return own_specs + further_specs
+        return [self._expand_item(spec, all_expected, listed) for spec in specs]
 
     def _expand_item(self, spec: KeySpec, expected: Collection[str], listed: Collection[str]) -> list[KeySpec]:
         file = self._get_file(spec)
@@ -85,10 +79,9 @@ class AgeStorage(FileStorage):
             )
             raise OptionError(f"{first}: it is the identity in use; {remedy}")
         self.warnings += file.list_warnings()
-        if missing:
-            self.incomplete.add(spec.key)
         state = "absent" if spec.lost == "replace" else "present"
-        return [spec, *(replace(spec, key=key, path=key, state=state) for key in missing)]
+        further = [replace(spec, key=key, path=key, state=state) for key in missing]
+        return [replace(spec, has_lost_key=bool(missing)), *further]
 
     @staticmethod
     def _check_whole_removal(file: age_files.IdentityFile) -> None:
@@ -99,7 +92,7 @@ class AgeStorage(FileStorage):
             raise NotArchivedRefused(f"{'; '.join(unsupported)}. That is not archived, so nothing is removed. {remedy}")
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
-        if spec.key in self.incomplete and spec.lost == "replace":
+        if spec.has_lost_key and spec.lost == "replace":
             return None  # otherwise an old identity could become the one in use
         return self._describe(self._get_file(spec), spec)
 
@@ -108,7 +101,7 @@ class AgeStorage(FileStorage):
         if key is None:
             return None
         receipt = _receipts.read_receipt(self._state_dir, key.facts.key_id)
-        return ExistingKey(file.file, key.facts, False, key.facts.bound_usage, receipt)
+        return ExistingKey(key.facts, key.facts.bound_usage, receipt, file.file, encrypted=False)
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Return no differences, because the format has no variants."""
@@ -119,7 +112,7 @@ class AgeStorage(FileStorage):
         spec = decision.spec
         file = self._get_file(spec)
         unsupported = file.describe_unsupported()
-        if decision.action == "create" and unsupported and spec.key not in self.incomplete:
+        if decision.action == "create" and unsupported and not spec.has_lost_key:
             remedy = offer("remove its item", "remove_item", key=spec.key)
             raise KeyExists(f"{'; '.join(unsupported)}. The file has no identity that can be archived; {remedy}")
         if decision.action == "remove":
@@ -127,13 +120,13 @@ class AgeStorage(FileStorage):
         elif decision.action != "keep":
             file.check_writable(spec.owner, spec.group)
 
-    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
         """Remove identities, with one write for each file, and then generate identities and set modes and owners."""
         for file in list(self._files.values()):
             removals = [item for item in decisions if item.action == "remove" and self._get_file(item.spec) is file]
             if removals:
                 self._remove(file, removals)
-        return [(decision, self._apply(decision)) for decision in decisions], {}
+        return [(decision, self._apply(decision)) for decision in decisions]
 
     def _remove(self, file: age_files.IdentityFile, removals: Sequence[PlannedAction]) -> None:
         # The receipts come first. After a kill, an identity that is gone must not count as lost.

@@ -9,9 +9,9 @@ Each file is written completely or not at all. Of two concurrent runs, one creat
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _platform, _receipts
@@ -24,27 +24,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import list_differences
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     AppliedDecision,
     ExistingKey,
+    GeneratingStore,
     KeySpec,
     PlannedAction,
-    list_differences,
-    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     choose_next_protection,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _MAX_KEY_FILE_SIZE = 256 * 1024
@@ -56,14 +57,27 @@ _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 
-class FileStorage:
-    """The ``KeyStorage`` for keys in files."""
+class FileStorage(GeneratingStore):
+    """The ``GeneratingStore`` for keys in files."""
 
-    def __init__(self, state_dir: str, read_only: bool) -> None:
-        """Prepare to manage key files; with ``read_only``, no temporary files are removed."""
-        self._state_dir = state_dir
-        self._read_only = read_only
+    def __init__(self, context: StoreContext) -> None:
+        """Prepare to manage key files; in a read-only call, no temporary files are removed."""
+        self._state_dir = context.state_dir
+        self._read_only = context.read_only
         self.warnings: list[str] = []
+
+    def identify_location(self, key: str) -> Hashable:
+        """Validate a key's path, and return it without symbolic links in its directory."""
+        directory, name = os.path.split(reference.parse_path(key).path)
+        return os.path.join(os.path.realpath(directory), name)
+
+    def complete_spec(self, spec: KeySpec, item: KeyItem) -> KeySpec:
+        """Return the spec with the key's path."""
+        return replace(spec, path=reference.parse_path(spec.key).path)
+
+    def list_generation_warnings(self) -> list[str]:
+        """Return the warnings about key files."""
+        return self.warnings
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the temporary files of killed runs, and return the existing key, or None, at each desired path.
@@ -94,7 +108,7 @@ class FileStorage:
 
         receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
-        return ExistingKey(file, facts, encrypted, facts.bound_usage or receipt_usage, receipt)
+        return ExistingKey(facts, facts.bound_usage or receipt_usage, receipt, file, encrypted)
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how a key file differs from the desired one: not PKCS#8, unknown key usage, encrypted or not."""
@@ -166,11 +180,8 @@ class FileStorage:
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
         """Generate, replace and remove key files, and set their modes and owners, as planned.
-
-        Returns:
-            Each action with the resulting key, and new signing keys' base64 proofs of possession by key ID.
 
         Raises:
             FileError: The disk is full or fails; every file is complete or unchanged.
@@ -189,14 +200,7 @@ class FileStorage:
             elif decision.action == "adjust":
                 safe_files.set_attributes(decision.required_key.required_file, spec.mode, spec.owner, spec.group)
 
-        generated = {}
-        proofs = {}
-        for new in new_keys:
-            if new in preempted:
-                continue
-            generated[new.decision] = _read_back(new)
-            if new.key.signing_proof is not None:
-                proofs[new.key.facts.key_id] = canonical.encode_base64(new.key.signing_proof)
+        generated = {new.decision: _read_back(new) for new in new_keys if new not in preempted}
         for new in preempted:
             generated[new.decision] = self._accept_concurrent_key(new.decision.spec)
 
@@ -206,7 +210,7 @@ class FileStorage:
                 applied.append(generated[decision])
             else:
                 applied.append((decision, self._find_remaining_key(decision)))
-        return applied, proofs
+        return applied
 
     def _accept_concurrent_key(self, spec: KeySpec) -> AppliedDecision:
         """Keep the key that a concurrent run has created first; raise KeyExists unless it is as desired."""
@@ -341,7 +345,7 @@ def _serialize_key_file(key: PrivateKey, decision: PlannedAction) -> bytes:
 
 def _require_matching_private_key(decision: PlannedAction) -> None:
     """Raise HalvesDiffer if a private key to destroy does not match the public key under which it is archived."""
-    if not relies_on_archive(decision):
+    if not decision.relies_on_archive:
         return
     spec = decision.spec
     try:
@@ -372,7 +376,9 @@ def _read_back(new: _GeneratedKey) -> AppliedDecision:
     file = safe_files.read_existing(spec.path)
     if file is None or file.content != new.file.content:
         raise KeyExists(f"{spec.key}: another process has changed the new key already; {offer('run again', 'repeat')}")
-    return new.decision, ExistingKey(file, new.key.facts, spec.passphrase is not None, spec.usage, None)
+    encrypted = spec.passphrase is not None
+    key = ExistingKey(new.key.facts, spec.usage, file=file, encrypted=encrypted, signing_proof=new.key.signing_proof)
+    return new.decision, key
 
 
 def _build_new_key_file(decision: PlannedAction, content: bytes) -> safe_files.NewFile:

@@ -20,23 +20,23 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     OptionError,
     TokenError,
     UnsafeTokenRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     AppliedDecision,
     ExistingKey,
+    GeneratingStore,
     KeySpec,
     PlannedAction,
 )
@@ -48,13 +48,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
-    generation_checks as token_key_checks,
+    generation_checks,
+    generation_options,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
+    get_options,
+    get_pair,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
@@ -67,40 +75,50 @@ with contextlib.suppress(ImportError):  # opening a token reports a missing libr
     from pkcs11 import PKCS11Error
 
 
-class TokenStorage:
-    """The ``KeyStorage`` for keys on tokens; a context manager that keeps the tokens open."""
+class TokenStorage(GeneratingStore):
+    """The ``GeneratingStore`` for keys on tokens. They stay open from ``find_existing_keys`` until the call ends."""
 
-    def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool) -> None:
-        """Prepare the tokens of these keys; with ``read_only``, no lock is taken and nothing is removed."""
-        self._state_dir = state_dir
-        self._read_only = read_only
-        self._stored_csrs = StoredCsrs(state_dir)
-        requested = [RequestedKey(spec.key, spec.token_spec.uri, spec.token_spec.pin) for spec in specs]
-        self._tokens = OpenTokens(requested, choose_lock_directory(state_dir, read_only), missing_ok=read_only)
+    def __init__(self, context: StoreContext) -> None:
+        """Prepare to manage keys on tokens; in a read-only call, nothing is removed."""
+        self._state_dir = context.state_dir
+        self._read_only = context.read_only
+        self._stack = context.stack
+        self._stored_csrs = StoredCsrs(context.state_dir)
+        self._tokens = OpenTokens([], None)
         self._wrappers: dict[TokenFacts, Wrapper] = {}
         self._probe_findings: dict[TokenFacts, list[probe.Finding]] = {}
         self.warnings: list[str] = []
 
-    def __enter__(self) -> TokenStorage:
+    def identify_location(self, key: str) -> Hashable:
+        """Validate a key's URI, and return the parts that select the key. Two names for one token still differ."""
+        uri = reference.parse(key).uri
+        return (uri.module_path, uri.token, uri.serial, uri.label or uri.object_id)
+
+    def complete_spec(self, spec: KeySpec, item: KeyItem) -> KeySpec:
+        """Validate the PIN and other token options, and return the spec with them."""
+        options = generation_options.read(item, reference.parse(spec.key).uri)
+        object_id = options.uri.object_id
+        return replace(spec, store_options=options, details={"object_id": object_id.hex() if object_id else None})
+
+    def list_generation_warnings(self) -> list[str]:
+        """Return the warnings about tokens and their keys."""
+        return self.warnings
+
+    def _open_tokens(self, specs: Sequence[KeySpec]) -> None:
         """Lock the tokens and log in.
 
         Raises:
             OptionError: Two items name the same key, for example by the token's label and by its serial number.
         """
-        with contextlib.ExitStack() as stack:
-            stack.enter_context(self._tokens)
-            for token in self._tokens.all:
-                labels = [key.uri.label or key.uri.object_id for key in token.requested_keys]
-                for label in labels:
-                    if labels.count(label) > 1:
-                        remedy = offer("name it once", "correct")
-                        raise OptionError(f"keys: two items name the key {label!r} on the same token; {remedy}")
-            stack.pop_all()
-        return self
-
-    def __exit__(self, *raised: object) -> None:
-        """Log out and unlock the tokens."""
-        self._tokens.__exit__(*raised)
+        requested = [RequestedKey(spec.key, get_options(spec).uri, get_options(spec).pin) for spec in specs]
+        lock_directory = choose_lock_directory(self._state_dir, self._read_only)
+        self._tokens = self._stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=self._read_only))
+        for token in self._tokens.all:
+            labels = [key.uri.label or key.uri.object_id for key in token.requested_keys]
+            for label in labels:
+                if labels.count(label) > 1:
+                    remedy = offer("name it once", "correct")
+                    raise OptionError(f"keys: two items name the key {label!r} on the same token; {remedy}")
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the token objects that killed runs have left, and return the existing key, or None, at each URI.
@@ -109,6 +127,7 @@ class TokenStorage:
             TokenAmbiguous, KeyExists: Labels or IDs are not unique.
             KeyUnreadable: The token reports no public key for a key, or a wrong one (HalvesDiffer).
         """
+        self._open_tokens(specs)
         for token in self._tokens.all:
             token.read_objects()
             partial_keys = self._exclude_partial_keys(token)
@@ -186,7 +205,7 @@ class TokenStorage:
             return None
         with key_in_errors(spec.key):
             try:
-                pair = token.find_key(spec.token_spec.uri)
+                pair = token.find_key(get_options(spec).uri)
             except KeyExists:
                 if spec.state == "absent":
                     return None  # the key with this label has another ID than the key to remove
@@ -204,19 +223,11 @@ class TokenStorage:
         usage = facts.bound_usage or receipt_usage
         if usage == "signature" and spec.usage and spec.usage not in NONSIGNING:
             usage = spec.usage  # the attributes do not distinguish the three signing usages
-        return ExistingKey(None, facts, None, usage, receipt, pair)
+        return ExistingKey(facts, usage, receipt, details={"object_id": pair.private.object_id}, handle=pair)
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how the key's PKCS#11 attributes differ from the required ones."""
-        return token_key_checks.list_attribute_faults(spec, existing, self._get_open_token(spec))
-
-    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
-        """Return False, since a key on a token cannot be changed."""
-        return False
-
-    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Return no warnings, since a key on a token has no file mode."""
-        return []
+        return generation_checks.list_attribute_faults(spec, existing, self._get_open_token(spec))
 
     def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action for a key that the token cannot apply safely.
@@ -227,20 +238,20 @@ class TokenStorage:
             UnsafeTokenRefused: The token does not enforce the protections that signing keys rely on.
             HalvesDiffer, NotArchivedRefused: A key to destroy is not proven to be the archived key.
         """
-        token_key_checks.require_matching_private_key(decision)
+        generation_checks.require_matching_private_key(decision)
         spec = decision.spec
         token = self._tokens.get_token(spec.key)
         if token is None:
             return
 
-        if decision.action == "keep" and spec.token_spec.request is not None and token.can_copy_objects:
+        if decision.action == "keep" and get_options(spec).request is not None and token.can_copy_objects:
             self._warn_if_csr_missing(decision)
         if decision.action not in ("create", "replace"):
             return
         with key_in_errors(spec.key):
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
-            token_key_checks.check_label_and_id(token, spec.token_spec.uri)
-            token_key_checks.check_can_archive(token, spec)
+            generation_checks.check_label_and_id(token, get_options(spec).uri)
+            generation_checks.check_can_archive(token, spec)
             if token.can_copy_objects and spec.usage not in NONSIGNING:
                 self._check_probe_findings(token, spec)
 
@@ -261,7 +272,7 @@ class TokenStorage:
 
         failures = []
         for finding in self._probe_findings[token.facts]:
-            if finding.outcome == probe.FAILS and finding.name not in spec.token_spec.accept_findings:
+            if finding.outcome == probe.FAILS and finding.name not in get_options(spec).accept_findings:
                 failures.append(f"{finding.name} ({finding.detail})")
         if failures:
             raise UnsafeTokenRefused(
@@ -273,14 +284,11 @@ class TokenStorage:
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
         with key_in_errors(spec.key):
-            private_key = card.as_private_key(existing.token_pair.private, self._get_open_token(spec).pin)
+            private_key = card.as_private_key(get_pair(existing).private, self._get_open_token(spec).pin)
             return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
         """Generate, replace and remove keys on tokens as planned.
-
-        Returns:
-            Each action with the resulting key, and new signing keys' base64 proofs of possession by key ID.
 
         Raises:
             TokenError: A token refuses, or is full; every key is complete or absent.
@@ -300,22 +308,18 @@ class TokenStorage:
             finally:
                 self._check_labels(generated)  # 7
 
-        applied: list[AppliedDecision] = []
         for decision in decisions:
             if decision.action == "remove":
                 self._destroy_existing_key(decision)
-                applied.append((decision, None))
-            else:
-                applied.append((decision, generated.get(decision, decision.existing)))
+        return [(decision, self._find_resulting_key(decision, generated.get(decision))) for decision in decisions]
 
-        proofs = {}
-        for decision, key in generated.items():
-            if decision.spec.usage in NONSIGNING:
-                continue
-            proof = self.build_signing_proof(decision.spec, key)
-            if proof is not None:
-                proofs[key.facts.key_id] = canonical.encode_base64(proof)
-        return applied, proofs
+    def _find_resulting_key(self, decision: PlannedAction, generated: ExistingKey | None) -> ExistingKey | None:
+        """Return the key that exists after an action. A new signing key signs its proof of possession now."""
+        if generated is None:
+            return None if decision.action == "remove" else decision.existing
+        if decision.spec.usage in NONSIGNING:
+            return generated
+        return replace(generated, signing_proof=self.build_signing_proof(decision.spec, generated))
 
     def _get_open_token(self, spec: KeySpec) -> OpenToken:
         token = self._tokens.get_token(spec.key)
@@ -326,7 +330,7 @@ class TokenStorage:
     def _generate_draft(self, decision: PlannedAction, cleanup: contextlib.ExitStack) -> Draft:
         """Generate a provisional key pair, which ``cleanup`` destroys unless it has been made permanent."""
         spec = decision.spec
-        options = spec.token_spec
+        options = get_options(spec)
         token = self._get_open_token(spec)
         new_key = NewKey(
             algorithm=spec.new_algorithm,
@@ -363,7 +367,7 @@ class TokenStorage:
         csrs = {}
         for decision, draft in drafts:
             if draft.signs:
-                csr_options = cast(RequestOptions, decision.spec.token_spec.request)  # only then does a draft sign
+                csr_options = cast(RequestOptions, get_options(decision.spec).request)  # only then does a draft sign
                 with key_in_errors(decision.spec.key):
                     csrs[draft.key_id] = self._stored_csrs.sign(csr_options, draft)
         self._stored_csrs.store(csrs)
@@ -388,7 +392,7 @@ class TokenStorage:
         with key_in_errors(decision.spec.key):
             permit = decision.required_permit
             old = decision.required_key
-            key_removal.destroy_on_token(permit, old.facts, old.token_pair)
+            key_removal.destroy_on_token(permit, old.facts, get_pair(old))
         self._stored_csrs.remove(old.facts.key_id)
 
     def _check_labels(self, generated: dict[PlannedAction, ExistingKey]) -> None:
@@ -399,10 +403,10 @@ class TokenStorage:
             for decision, key in generated.items():
                 spec = decision.spec
                 if self._tokens.get_token(spec.key) is token:
-                    new_pairs[cast(str, spec.token_spec.uri.label)] = (spec, key.token_pair)
+                    new_pairs[cast(str, get_options(spec).uri.label)] = (spec, get_pair(key))
 
             try:
-                other_keys = token_key_checks.list_label_conflicts(token, new_pairs)
+                other_keys = generation_checks.list_label_conflicts(token, new_pairs)
             except TokenError:
                 # Another host may have used the same labels, so this host withdraws its keys.
                 for _spec, pair in new_pairs.values():

@@ -16,14 +16,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     TokenError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     ExistingKey,
     KeySpec,
     PlannedAction,
-    relies_on_archive,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
+    get_options,
+    get_pair,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
@@ -36,7 +39,7 @@ _MAX_ATTEMPTS = 5
 
 def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken) -> list[str]:
     """Describe how the key's PKCS#11 attributes differ from the required ones."""
-    options = spec.token_spec
+    options = get_options(spec)
     is_archived = existing.receipt is not None
 
     # In both requirements, None accepts either value.
@@ -52,7 +55,7 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
     elif options.unwrap and is_archived:
         unwraps = None  # a recovered key only decrypts
 
-    attributes = existing.token_pair.private.attributes
+    attributes = get_pair(existing).private.attributes
     if token.facts.manufacturer == "piv_II" and spec.usage not in NONSIGNING:
         # OpenSC adds DECRYPT to a PIV card's RSA signing keys. SIGN is still required, so the key is never archived.
         attributes = {**attributes, "decrypt": False}
@@ -71,12 +74,12 @@ def require_matching_private_key(decision: PlannedAction) -> None:
 
     The key is tested against the public key under which it is archived. Keys that need no archive are not tested.
     """
-    if not relies_on_archive(decision):
+    if not decision.relies_on_archive:
         return
     key = decision.required_key
     with key_in_errors(decision.spec.key):
         try:
-            token_key_match.prove_match(key.token_pair.private)
+            token_key_match.prove_match(get_pair(key).private)
         except TokenError as error:
             raise NotArchivedRefused(
                 f"the token cannot prove that this is the key {key.facts.key_id[:16]}..., so it may be unarchived, "
@@ -90,7 +93,7 @@ def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
 
     Cards never export private keys. This is assumed rather than tested, because a test key would stay on the card.
     """
-    if spec.token_spec.archive == "required" and not token.can_copy_objects:
+    if get_options(spec).archive == "required" and not token.can_copy_objects:
         raise NotWrappable(
             f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
             "archived. Generate the key in a file, archive it, and import it into the card with key_export; or give "

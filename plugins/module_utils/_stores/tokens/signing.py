@@ -10,13 +10,11 @@ Each token is logged in to once, and nothing on it is changed.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import StoredCsrs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey, ProvingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyNotFound,
     OptionError,
     StateError,
     record_missing_library,
@@ -28,10 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
@@ -63,8 +61,8 @@ def _describe_csr(content: csr_profiles.Content) -> str:
 
 
 @dataclass(frozen=True)
-class TokenKey:
-    """A key on a token, used instead of a ``PrivateKey``.
+class TokenKey(ProvingKey):
+    """A key on a token.
 
     Attributes:
         facts: The public facts. The bound usage is ``signature`` for every key that may sign.
@@ -74,7 +72,6 @@ class TokenKey:
         on_card: Whether it is a nonsigning key that could never sign (unsigned_csr.py).
     """
 
-    facts: KeyFacts
     handle: Any = field(repr=False)
     login: dict[str, str] = field(default_factory=dict, repr=False)
     stored_csr: tuple[bytes, csr_profiles.Content] | None = field(default=None, repr=False)
@@ -105,9 +102,8 @@ class TokenKey:
         Raises:
             OptionError: An option is invalid, or such a key has no stored CSR that matches the options.
         """
-        facts = self.facts
         if usage in usages.SIGNING or self.on_card:
-            return csr_profiles.build_desired_content(item, usage, facts.key_id, facts.algorithm)
+            return super().build_csr_content(item, usage)
         if self.stored_csr is None:
             raise OptionError(
                 "the key was generated without a CSR, and its token does not let it sign one now. Have its "
@@ -120,7 +116,7 @@ class TokenKey:
         _pem, stored = self.stored_csr
         if not any(item.get(name) for name in _CONTENT_OPTIONS):
             return stored
-        desired = csr_profiles.build_desired_content(item, usage, facts.key_id, facts.algorithm)
+        desired = super().build_csr_content(item, usage)
         if stored not in (desired, csr_profiles.omit_derived_emails(desired, item)):
             raise OptionError(
                 f"subject: the CSR that was created with this key has {_describe_csr(stored)}, and its token does not "
@@ -138,87 +134,56 @@ class TokenKey:
         facts = self.facts
         if self.on_card:
             return external_csr.write_unsigned(content, facts.public_key)
+        return external_csr.write(
+            content, facts.public_key, facts.algorithm, lambda info: self._sign(info, content.signature_hash)
+        )
 
-        def sign(message: bytes) -> bytes:
-            """Return the token key's signature over ``message``, the CSR's to-be-signed bytes."""
-            return signing.sign(self.handle, facts.algorithm, content.signature_hash, message, self.login)
+    def build_signer(self) -> Signer:
+        """Return what signs the CSR of another key (RFC 9883); raise OptionError if this key may not sign."""
+        if self.facts.bound_usage not in usages.SIGNING:
+            raise OptionError("possession.key: its token does not let it sign")
+        return Signer(serialization.load_der_public_key(self.facts.public_key), self._sign)
 
-        return external_csr.write(content, facts.public_key, facts.algorithm, sign)
+    def _sign(self, message: bytes, hash_name: str | None) -> bytes:
+        """Sign ``message`` in the token. ``hash_name`` is None for an algorithm without a separate hash."""
+        return signing.sign(self.handle, self.facts.algorithm, hash_name, message, self.login)
 
 
-class TokenKeys:
-    """A context manager that opens the tokens of a task's keys, so that the keys can sign."""
+class TokenKeys(ProvingStore):
+    """The ``ProvingStore`` for keys on tokens."""
 
-    def __init__(self, items: Sequence[KeyAccess], state_dir: str, check_mode: bool) -> None:
-        """Check the PKCS#11 URI and the PIN of each key in ``items``, without opening the tokens yet.
+    def __init__(self, context: StoreContext) -> None:
+        """Open the tokens of the items until the call ends, and read their objects.
 
-        Check mode allows a missing token, which a real run would have created.
+        A read-only call allows a missing token, which a real run would have created.
 
         Raises:
-            OptionError: An item has no PIN, or has a passphrase.
+            OptionError: An item has no PIN.
         """
         requested = []
-        for item in items:
+        for item in context.items:
             with key_in_errors(item["key"]):
-                if item["passphrase"] is not None:
-                    raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
                 uri = reference.parse(item["key"]).uri
                 pin = session.choose_pin(item.get("pin"), uri)
                 requested.append(RequestedKey(item["key"], uri, pin))
-        self._tokens = OpenTokens(requested, choose_lock_directory(state_dir, check_mode), missing_ok=check_mode)
-        self._stored_csrs = StoredCsrs(state_dir)
 
-    def __enter__(self) -> TokenKeys:
-        """Open the tokens and read their objects."""
-        self._tokens.__enter__()
-        try:
-            for token in self._tokens.all:
-                token.read_objects()
-        except BaseException:
-            self._tokens.__exit__()
-            raise
-        return self
+        lock_directory = choose_lock_directory(context.state_dir, context.read_only)
+        self._tokens = context.stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=context.read_only))
+        for token in self._tokens.all:
+            token.read_objects()
+        self._stored_csrs = StoredCsrs(context.state_dir)
 
-    def __exit__(self, *raised: object) -> None:
-        """Close the tokens."""
-        self._tokens.__exit__(*raised)
-
-    def get_possession_signer(self, options: KeyAccess) -> Signer:
-        """Return a signer for the token key that signs a CSR on behalf of a key that cannot sign (RFC 9883).
-
-        ``options`` is the option ``possession``, which has the signing key's URI.
-
-        Raises:
-            KeyNotFound, OptionError: The key is missing, or may not sign.
-            TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
-        """
-        with key_in_errors(options["key"]):
-            key = self.find_key(options)
-            if key is None:
-                remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
-                raise KeyNotFound(f"there is no such key on the token; {remedy}")
-            if key.facts.bound_usage not in usages.SIGNING:
-                raise OptionError("possession.key: its token does not let it sign")
-        facts = key.facts
-        handle = key.handle
-
-        def sign(message: bytes, hash_name: str | None) -> bytes:
-            """Sign ``message`` with the token key. ``hash_name`` is None for an algorithm without a separate hash."""
-            return signing.sign(handle, facts.algorithm, hash_name, message, key.login)
-
-        return Signer(serialization.load_der_public_key(facts.public_key), sign)
-
-    def find_key(self, item: KeyAccess) -> TokenKey | None:
+    def find_proving_key(self, access: KeyAccess) -> TokenKey | None:
         """Return the token key that the item's URI identifies, or None if it is missing.
 
         Raises:
             TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
             StateError: The key's stored CSR is damaged.
         """
-        token = self._tokens.get_token(item["key"])
+        token = self._tokens.get_token(access["key"])
         if token is None:
             return None
-        pair = token.find_key(reference.parse(item["key"]).uri)
+        pair = token.find_key(reference.parse(access["key"]).uri)
         if pair is None:
             return None
 

@@ -9,11 +9,14 @@ from dataclasses import dataclass, field
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import check_csr_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, KeySpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import check_csr_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 
@@ -38,12 +41,25 @@ class TokenSpec:
     sealed: bool = True
 
 
+def get_options(spec: KeySpec) -> TokenSpec:
+    """Return the PKCS#11 URI, PIN and other token options in the spec of a key on a token."""
+    return cast(TokenSpec, spec.store_options)
+
+
+def get_pair(key: ExistingKey) -> Pair:
+    """Return the private and public key objects of a key that was found on a token."""
+    return cast(Pair, key.handle)
+
+
 def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
     """Validate and return the PIN and other token options of one item of ``keys``.
 
     Raises:
         OptionError, AlgorithmError: An option is invalid, or conflicts with the usage.
     """
+    if item["state"] == "present":
+        post_quantum.refuse_on_token(item["algorithm"] or "", "algorithm")
+
     usage = item["usage"]
     archive = item.get("archive") or "possible"
     if archive == "required" and usage is not None and usage not in NONSIGNING:

@@ -1,0 +1,77 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What csr and key_certificate need from a key store: keys that sign their CSRs, or prove their possession."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyNotFound,
+    KeyopsError,
+    PossessionNotProven,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
+
+
+@dataclass(frozen=True)
+class ProvingKey(ABC):
+    """A key in an open store. For one that can be loaded into memory, use ``LoadedKey`` (loaded_keys.py)."""
+
+    facts: KeyFacts
+
+    def determine_usage(self, declared: str | None) -> str | None:
+        """Return the usage that the key itself states; ``declared`` decides if it states several as one."""
+        return self.facts.bound_usage
+
+    def build_csr_content(self, item: ContentOptions, usage: str) -> csr_profiles.Content:
+        """Return the subject and extensions that the key's CSR should have; raise OptionError for invalid options."""
+        return csr_profiles.build_desired_content(item, usage, self.facts.key_id, self.facts.algorithm)
+
+    @abstractmethod
+    def build_csr(self, content: csr_profiles.Content) -> bytes:
+        """Return the key's CSR as PEM. It is unsigned if the key cannot sign."""
+
+    @abstractmethod
+    def build_signer(self) -> Signer:
+        """Return what signs the CSR of another key, which cannot sign (RFC 9883)."""
+
+    def answer_challenge(self, key_id: str, challenge: Challenge) -> str:
+        """Answer a challenge (_keys/possession.py). A store whose keys do so has ``can_answer_challenges``."""
+        raise PossessionNotProven(f"key {key_id}: its store cannot answer a challenge")
+
+
+@runtime_checkable
+class ProvingStore(Protocol):
+    """A store whose keys can be certified. Nothing in it is changed. A subclass needs only the abstract method."""
+
+    @abstractmethod
+    def find_proving_key(self, access: KeyAccess) -> ProvingKey | None:
+        """Return the key that an item names, or None if it is missing."""
+
+    def load_possession_signer(self, access: KeyAccess) -> Signer:
+        """Return the signer for the key that the option ``possession`` names; any error names that key."""
+        try:
+            key = self.find_proving_key(access)
+            if key is None:
+                raise explain_missing_key()
+            return key.build_signer()
+        except KeyopsError as error:
+            raise type(error)(f"{access['key']}: {error}") from error
+
+
+def explain_missing_key() -> KeyNotFound:
+    """Return the error for a key that is to sign, but does not exist."""
+    remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+    return KeyNotFound(f"there is no key; {remedy}")

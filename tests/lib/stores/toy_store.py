@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The smallest key store: one class, and one registration. The keys at ``toy:NAME`` are in one JSON file."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.loaded_keys import LoadedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
+    AppliedDecision,
+    ExistingKey,
+    GeneratingStore,
+    KeySpec,
+    PlannedAction,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import StoreKind
+
+TOY = StoreKind("toy", Capabilities())
+#: In the state directory. It maps each location to its key as PEM.
+FILE_NAME = "toy.json"
+
+
+@contextlib.contextmanager
+def registered() -> Iterator[None]:
+    """Register the store in this process."""
+    registry.register(TOY, ToyStore)
+    try:
+        yield
+    finally:
+        registry.unregister(TOY)
+
+
+class ToyStore(GeneratingStore, ProvingStore):
+    def __init__(self, context: StoreContext) -> None:
+        self._path = Path(context.state_dir, FILE_NAME)
+
+    def _read(self) -> dict[str, PrivateKey]:
+        texts = json.loads(self._path.read_text()) if self._path.exists() else {}
+        return {location: key_file.load(text.encode()) for location, text in texts.items()}
+
+    def _write(self, keys: dict[str, PrivateKey]) -> None:
+        texts = {location: key_file.serialize(key).decode() for location, key in keys.items()}
+        safe_files.create_private_directory(str(self._path.parent))
+        safe_files.replace(safe_files.NewFile(str(self._path), json.dumps(texts).encode()))
+
+    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
+        existing = {location: ExistingKey(key.facts, key.facts.bound_usage) for location, key in self._read().items()}
+        return [existing.get(spec.key) for spec in specs]
+
+    def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
+        keys = self._read()
+        for decision in decisions:
+            spec = decision.spec
+            if decision.action in ("remove", "replace"):
+                old = keys.pop(spec.key)
+                assert old.facts.key_id == decision.required_permit.key_id
+            if decision.action in ("create", "replace"):
+                (keys[spec.key],) = generate([(spec.new_algorithm, spec.usage)])
+            if decision.action in ("create", "replace", "remove"):
+                self._write(keys)
+        return list(zip(decisions, self.find_existing_keys([decision.spec for decision in decisions])))
+
+    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
+        return signing_proof.prove(key_file.validate_and_load(self._read()[spec.key]), existing.facts.key_id)
+
+    def find_proving_key(self, access: KeyAccess) -> LoadedKey | None:
+        key = self._read().get(access["key"])
+        return LoadedKey(key.facts, key) if key else None
