@@ -113,36 +113,33 @@ SAFE = {
     "module_utils/_tasks/host_retirement.py": {
         "run": "the state directory; its requester's key only signs, and its ephemeral keys serve open requests"
     },
-    "module_utils/_tasks/key_rotation.py": {
-        "_remove_signing_key": CERTIFICATE,
-        "_switch_files": "the old key has its second name before the successor takes the first",
+    "module_utils/_rotation/key_switch.py": {"_remove_signing_key": CERTIFICATE},
+    "module_utils/_stores/files/rotation.py": {
+        "FileRotation.activate_successor": "the old key has its second name before the successor takes the first",
+        "FileRotation.complete_activation": "removes a second hard link to the key in use",
+        "_bundle_successor": "writes the same key together with its certificate",
     },
-    "module_utils/_rotation/rotation_certificates.py": {
-        "bundle_successor": "writes the same key together with its certificate",
-        "convert_successor": CERTIFICATE,
-    },
+    "module_utils/_rotation/rotation_certificates.py": {"convert_successor": CERTIFICATE},
     "module_utils/_rotation/rotation_files.py": {
         "remove_pending_switch": STATE,
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
         "write_pending_switch": STATE,
     },
-    "module_utils/_rotation/switch_files.py": {
-        "activate_public_files": CERTIFICATE,
-        "complete_switch": "removes a second hard link to the key in use",
-    },
+    "module_utils/_rotation/switch_files.py": {"activate_public_files": CERTIFICATE},
     "module_utils/_key_access/age_files.py": {"IdentityFile.add": "keeps every line of the file that it has read"},
-    "module_utils/_rotation/rotation_in_age_files.py": {"remove_successor_file": "the identity file has the same key"},
+    "module_utils/_stores/age/rotation.py": {"AgeRotation.complete_activation": "the identity file has the same key"},
     "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
-    "module_utils/_rotation/key_formats.py": {"_rewrite": "writes the same key in another format"},
-    "module_utils/_rotation/key_restore.py": {
-        "_remove_second_names": CERTIFICATE,
-        "_swap_files": "the new key has its second name before the old key takes the first",
+    "module_utils/_stores/files/key_formats.py": {"_rewrite": "writes the same key in another format"},
+    "module_utils/_rotation/key_restore.py": {"_remove_second_names": CERTIFICATE, "_swap_keys": CERTIFICATE},
+    "module_utils/_stores/files/restoring.py": {
+        "FileRestore.prepare_restore": CERTIFICATE,
+        "FileRestore.restore_predecessor": "the new key has its second name before the old key takes the first",
     },
-    "module_utils/_rotation/rotation_on_tokens.py": {
-        "_move_pair": "the same key exists under its new label; token_removal.py has found no other user",
+    "module_utils/_stores/tokens/rotation.py": {
+        "TokenRotation._move_pair": "the same key exists under its new label; token_removal.py has found no other user",
         "_remove_orphaned_public_key": FRAGMENT,
-        "_exclude_partial_keys": FRAGMENT,
+        "TokenRotation.activate_successor": FRAGMENT,
     },
     "module_utils/_tasks/hsm_certificate.py": {"_remove_certificates": "certificate objects"},
     "module_utils/_tasks/hsm_token.py": {

@@ -49,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     ProposalRow,
     ProposedItem,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 

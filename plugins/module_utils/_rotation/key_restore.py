@@ -1,17 +1,17 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put the previous key file back in service after a switch that its services did not accept.
+"""Put the previous key back in service after a switch that its services did not accept.
 
 The new key, certificate and CSR become the successor again, so the next run generates and orders nothing. In order:
 
-1. Link the new files to the successor's names. The certificates of a combined file or keystore are written there.
+1. Give the new CSR, certificate and key the successor's names too.
 2. Rename the old CSR and certificate to the names in use.
-3. Rename the old key to the name in use.
+3. Have the store make the old key the key in use.
 4. Forget the switch, and give the successor the form in which it was generated.
 
-After a kill before 3, the switch is still pending, and ``switch_files.complete_switch`` undoes 1 and 2. After 3, the
-successor is ready. Each key and certificate has a file name at all times.
+After a kill before 3, the switch is still pending, and completing it (key_switch.py) undoes 1 and 2. After 3, the
+successor is ready. Each key and certificate has a name at all times.
 
 Data may already be encrypted to a new nonsigning key, so such a switch is never undone. The caller checks what only
 the controller knows, such as bans and revocations.
@@ -28,15 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FileMissing,
-    KeyExists,
-    KeyNotFound,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated, read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     replaced_keys,
@@ -45,16 +40,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     switch_files,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption, PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoreItem, RestoringStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     build_predecessor_name,
     build_successor_name,
+    normalize,
 )
-
-
-class RestoreItem(rotation_files.RotationPaths):
-    """The members of an item that a restore needs."""
-
-    passphrase: str | None
 
 
 @dataclass(frozen=True)
@@ -65,34 +56,18 @@ class PreviousKey:
     certificates: tuple[bytes, ...]
 
 
-def find_previous(item: RestoreItem, state_dir: str) -> PreviousKey | None:
+def find_previous(store: RestoringStore, item: RestoreItem, state_dir: str) -> PreviousKey | None:
     """Return the key that ``restore`` would put back; None unless a switch is pending and its successor is active.
 
     Raises:
         KeyopsError: The previous key cannot be restored; the message says why.
     """
-    path = reference.parse_path(item["key"]).path
-    pending = rotation_files.read_pending_switch(state_dir, path)
-    if pending is None:
+    pending = rotation_files.read_pending_switch(state_dir, normalize(item["key"]))
+    keys = store.inspect_restore(item, pending) if pending else None
+    if pending is None or keys is None:
         return None
-    current = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
-    if current is None or current.key_id != pending.key_id:
-        return None
-
-    if current.container == "age":
-        _require_no_decryption_key(path, current, state_dir)
-    old_path = _get_old_path(item, "key", pending)
-    if not os.path.lexists(old_path):
-        raise KeyNotFound(f"{old_path}: the previous key no longer exists")
-    previous, _loaded = load_validated(old_path, item["passphrase"])
-    if previous.facts.key_id != pending.old_key_id:
-        raise KeyNotFound(f"{old_path}: it holds another key than the previous one")
-    for facts in (previous.facts, current):
-        _require_no_decryption_key(path, facts, state_dir)
-
-    next_path = _get_next_path(item, "key")
-    if os.path.lexists(next_path) and not rotation_files.is_same_file(next_path, path):
-        raise KeyExists(f"{next_path}: the new key already has a successor, so it cannot become one itself")
+    for facts in keys:
+        _require_no_decryption_key(pending.key, facts, state_dir)
     return PreviousKey(pending.old_key_id, _read_previous_certificates(item, pending))
 
 
@@ -109,8 +84,8 @@ def _read_previous_certificates(item: RestoreItem, pending: PendingSwitch) -> tu
     if not item["certificate"]:
         return ()
     option: FileOption = "key" if key_bundles.is_requested(item) else "certificate"
-    path = _get_old_path(item, option, pending)
-    if not os.path.lexists(path) and os.path.lexists(_get_next_path(item, option)):
+    path = get_old_path(item, option, pending)
+    if not os.path.lexists(path) and os.path.lexists(get_next_path(item, option)):
         path = item["certificate"]  # an interrupted restore has moved it back
 
     file = certificate_files.read(path, item["passphrase"])
@@ -121,74 +96,63 @@ def _read_previous_certificates(item: RestoreItem, pending: PendingSwitch) -> tu
     return tuple(certificate.der for certificate in file.certificates)
 
 
-def restore(item: RestoreItem, state_dir: str) -> None:
+def restore(store: RestoringStore, item: RestoreItem, state_dir: str) -> None:
     """Put the previous key, certificate and CSR back in service; do nothing if ``find_previous`` finds none.
 
     Raises:
         KeyopsError: As for ``find_previous``, or a file cannot be written.
     """
     with rotation_lock.hold(state_dir, check_mode=False):
-        if find_previous(item, state_dir) is None:
+        if find_previous(store, item, state_dir) is None:
             return
-        pending = rotation_files.read_pending_switch(state_dir, reference.parse_path(item["key"]).path)
+        pending = rotation_files.read_pending_switch(state_dir, normalize(item["key"]))
         if pending is None:
             raise AssertionError("a previous key implies a pending switch")
-        switch_files.complete_switch(item, pending)  # an earlier switch or restore may have been interrupted
-        _swap_files(item, pending)
+        # An earlier switch or restore may have been interrupted.
+        switch_files.activate_public_files(item, pending.old_key_id)
+        _swap_keys(store, item, pending)
 
         replaced_keys.discard(state_dir, pending.key, pending.old_key_id)  # 4
         rotation_files.remove_pending_switch(state_dir, pending.key)
         _remove_second_names(item, pending)
-        _reset_successor(item)
+        store.complete_restore(item)
 
 
-def _swap_files(item: RestoreItem, pending: PendingSwitch) -> None:
-    """Give the new files the successor's names, and the old files the names in use."""
+def _swap_keys(store: RestoringStore, item: RestoreItem, pending: PendingSwitch) -> None:
+    """Give the new key and its files the successor's names, and the old ones the names in use."""
     moves = []
     for option in reversed(switch_files.list_public_file_options(item)):  # 1
         path = switch_files.resolve_public_path(item, option)
-        old_path = _get_old_path(item, option, pending)
+        old_path = get_old_path(item, option, pending)
         if not os.path.lexists(path) or rotation_files.is_same_file(path, old_path):
             continue  # the new key has no such file of its own
         if os.path.lexists(old_path):
-            rotation_files.create_hard_link(path, _get_next_path(item, option))
+            rotation_files.create_hard_link(path, get_next_path(item, option))
             moves.append((old_path, path))
         else:  # the old key had no CSR
-            rotation_files.move(path, _get_next_path(item, option))
-
-    bundle = certificate_files.read(pending.key, item["passphrase"]) if key_bundles.is_requested(item) else None
-    if bundle:
-        safe_files.replace(safe_files.NewFile(_get_next_path(item, "certificate"), bundle.text.encode(), 0o644))
-    rotation_files.create_hard_link(pending.key, _get_next_path(item, "key"))
+            rotation_files.move(path, get_next_path(item, option))
+    store.prepare_restore(item, pending)
 
     for old_path, path in moves:  # 2
         rotation_files.move(old_path, path)
-    rotation_files.move(_get_old_path(item, "key", pending), pending.key)  # 3
+    store.restore_predecessor(item, pending)  # 3
 
 
 def _remove_second_names(item: RestoreItem, pending: PendingSwitch) -> None:
     """Remove the kept certificate or CSR of the restored key where the file in use has the same content."""
     if key_bundles.is_requested(item):
-        safe_files.remove(_get_old_path(item, "certificate", pending))
+        safe_files.remove(get_old_path(item, "certificate", pending))
     for option in switch_files.list_public_file_options(item):
-        old_path = _get_old_path(item, option, pending)
+        old_path = get_old_path(item, option, pending)
         if rotation_files.is_same_file(old_path, switch_files.resolve_public_path(item, option)):
             safe_files.remove(old_path)
 
 
-def _reset_successor(item: RestoreItem) -> None:
-    """Give the successor's key file the form in which it was generated."""
-    # Not at the top: most runs restore nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_formats
-
-    file = certificate_files.read(_get_next_path(item, "certificate")) if item["certificate"] else None
-    leaf = file.certificates[0] if file and file.certificates else None
-    key_formats.reset_successor(_get_next_path(item, "key"), item["passphrase"], leaf)
-
-
-def _get_next_path(item: RestoreItem, option: FileOption) -> str:
+def get_next_path(item: RestoreItem, option: FileOption) -> str:
+    """Return the path of the successor's file."""
     return build_successor_name(rotation_files.build_base_path(item, option))
 
 
-def _get_old_path(item: RestoreItem, option: FileOption, pending: PendingSwitch) -> str:
+def get_old_path(item: RestoreItem, option: FileOption, pending: PendingSwitch) -> str:
+    """Return the path of the previous key's file."""
     return build_predecessor_name(rotation_files.build_base_path(item, option), pending.old_key_id)

@@ -56,12 +56,12 @@ def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> Non
     """Record in a state file that a rotation replaces the key ``key_id`` now, and forget old keys that are gone.
 
     Args:
-        path: The path of the key, or its URI on a token.
-        present: The IDs of the previously replaced keys that still exist, or their first 16 digits.
+        path: The key's location.
+        present: The first 16 digits of the IDs of the previously replaced keys that still exist.
     """
     replacement_times = {}
     for old_id, since in read(state_dir, path).items():
-        if old_id in present or old_id[:16] in present:
+        if old_id[:16] in present:
             replacement_times[old_id] = since
     replacement_times[key_id] = times.format_time(times.now())
     _write(state_dir, path, replacement_times)

@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import path_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     CertificateVerdict,
@@ -35,7 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -256,30 +254,6 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     if not item["certificate"]:
         return None
     return certificate_files.read(item["certificate"], item["passphrase"])
-
-
-def bundle_successor(item: KeyItem, old_key_id: str) -> None:
-    """Combine a rotation's new key and its certificate into one file, in the format of the current key file.
-
-    The old certificate is saved as PEM.
-    """
-    next_key_path = build_successor_name(rotation_files.build_base_path(item, "key"))
-    passphrase = item["passphrase"]
-    old_bundle = certificate_files.read(item["key"], passphrase)
-    new_chain = certificate_files.read(get_successor_path(item))
-    new_key = safe_files.read_existing(next_key_path)
-    if old_bundle is None or new_chain is None or new_key is None:
-        raise FileError(
-            f"{item['key']}: another process has removed a file of its rotation; {offer('run again', 'repeat')}"
-        )
-
-    with path_in_errors(item["key"]):
-        certificates = [certificate.der for certificate in new_chain.certificates]
-        content = key_bundles.replace_contents(old_bundle.file.content, new_key.content, certificates, passphrase)
-    if old_bundle.certificates:
-        old_certificate_path = build_predecessor_name(rotation_files.build_base_path(item, "certificate"), old_key_id)
-        safe_files.replace(safe_files.NewFile(old_certificate_path, old_bundle.text.encode(), 0o644))
-    safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])
 
 
 def _warn_of_dropped_names(item: KeyItem) -> list[str]:

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
     build_successor_name,
 )
 
@@ -51,7 +52,7 @@ def compute_fingerprint(item: rotation_files.RotationPaths, state_dir: str) -> s
     """Return a digest that changes with any file of a key, of its successor or of its switch. No file is read."""
     options: list[rotation_files.FileOption] = []
     location = item["key"]
-    if not reference.is_token(location):
+    if KeyLocation.parse(location).file is not None:
         location = reference.parse_path(location).path
         options.append("key")
     if item["certificate"]:
@@ -59,7 +60,7 @@ def compute_fingerprint(item: rotation_files.RotationPaths, state_dir: str) -> s
     if item["request"]:
         options.append("request")
 
-    # The record of replaced keys is the only trace of a finished rotation of a token key without a certificate.
+    # The record of replaced keys is the only trace of a finished rotation of a key without any file.
     paths = [
         rotation_files.get_pending_switch_path(state_dir, location),
         replaced_keys.get_state_file_path(state_dir, location),

@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, served_notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 @dataclass(frozen=True)
@@ -43,12 +43,12 @@ class ServedKey:
 
 
 def read(item: KeyItem, state_dir: str) -> ServedKey:
-    """Read a key and its certificate. A key on a token is known only from its certificate or its pending switch."""
+    """Read a key and its certificate. A key outside a file is known only from its certificate or its pending switch."""
     file = certificate_files.read(item["certificate"], item["passphrase"]) if item["certificate"] else None
     certificates = file.certificates if file else []
 
     usage = item["usage"]
-    if reference.is_token(item["key"]):
+    if KeyLocation.of_item(item).file is None:
         switch = rotation_files.read_pending_switch(state_dir, item["key"])
         key_id = certificates[0].key_id if certificates else ""
         if switch:
@@ -56,7 +56,7 @@ def read(item: KeyItem, state_dir: str) -> ServedKey:
     else:
         path = reference.parse_path_and_name(item["key"])[0]
         switch = rotation_files.read_pending_switch(state_dir, path)
-        facts = read_facts(age_locations.get_reference({**item, "key": path}), item["passphrase"])
+        facts = read_facts(KeyLocation.of_item({**item, "key": path}).text, item["passphrase"])
         key_id = facts.key_id if facts else ""
         if facts:
             usage = facts.bound_usage or usage

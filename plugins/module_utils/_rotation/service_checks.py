@@ -3,13 +3,13 @@
 
 """Observe a key's services after their notification, and restore what they had before if they reject the key.
 
-Only a signing key in a file is restored: data may already be encrypted to a new decryption key, and a token has no way
-back. The controller decides the rest, because it knows the bans and revocations (service_outcomes.py).
+Only a signing key is restored, since data may already be encrypted to a new decryption key, and only if its store has a
+way back. The controller decides the rest, because it knows the bans and revocations (service_outcomes.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
     served_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
     Confirmation,
     ConfirmationRow,
@@ -35,7 +35,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoringStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
     build_successor_name,
 )
 
@@ -44,9 +46,16 @@ _MAX_THREADS = 32
 #: In seconds. A service may not be configured for its first certificate yet, so that check only warns, and is short.
 _FIRST_TIMEOUT = 5
 
+#: Opens the store of a key that can be restored.
+StoreOpener = Callable[[KeyItem], RestoringStore]
+
 
 def confirm(
-    items: Sequence[KeyItem], confirmations: dict[str, Confirmation], state_dir: str, warnings: list[str]
+    items: Sequence[KeyItem],
+    confirmations: dict[str, Confirmation],
+    open_store: StoreOpener,
+    state_dir: str,
+    warnings: list[str],
 ) -> list[ConfirmationRow]:
     """Verify the services of the notified keys, and record the versions that they have loaded."""
 
@@ -58,7 +67,7 @@ def confirm(
 
     with rotation_lock.hold(state_dir, check_mode=False):
         for item, row in zip(items, rows):
-            _conclude(served_keys.read(item, state_dir), confirmations[item["key"]], row, state_dir)
+            _conclude(served_keys.read(item, state_dir), confirmations[item["key"]], row, open_store, state_dir)
     return rows
 
 
@@ -96,7 +105,9 @@ def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings
     return row
 
 
-def _conclude(key: ServedKey, confirmation: Confirmation, row: ConfirmationRow, state_dir: str) -> None:
+def _conclude(
+    key: ServedKey, confirmation: Confirmation, row: ConfirmationRow, open_store: StoreOpener, state_dir: str
+) -> None:
     """Record that the services have the key, or add to its row what could be restored."""
     if key.version != confirmation["version"]:
         row["is_same_version"] = False
@@ -104,18 +115,18 @@ def _conclude(key: ServedKey, confirmation: Confirmation, row: ConfirmationRow, 
         served_notes.write(state_dir, key.item["key"], ServedNote(key.key_id, key.version))
     else:
         try:
-            row["previous"] = _find_previous(key, state_dir)
+            row["previous"] = _find_previous(key, open_store, state_dir)
         except KeyopsError as error:
             row["obstacle"] = str(error)
 
 
-def _find_previous(key: ServedKey, state_dir: str) -> Previous:
+def _find_previous(key: ServedKey, open_store: StoreOpener, state_dir: str) -> Previous:
     """Return what the services had before this key or certificate, or raise an error that says why it is gone."""
     item = key.item
-    if reference.is_token(item["key"]) or key.usage not in SIGNING:
+    if not KeyLocation.of_item(item).capabilities.can_restore_previous_key or key.usage not in SIGNING:
         raise StateError("only signing keys in files are restored")
 
-    previous_key = key_restore.find_previous(item, state_dir)
+    previous_key = key_restore.find_previous(open_store(item), item, state_dir)
     if previous_key:
         return _describe(previous_key.key_id, previous_key.certificates)
 
@@ -140,7 +151,7 @@ def _to_certificate_item(item: KeyItem) -> certificate_restore.Item:
     )
 
 
-def restore(item: KeyItem, version: str, state_dir: str, warnings: list[str]) -> None:
+def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str, warnings: list[str]) -> None:
     """Put the previous version back in the key's files. Its services remain pending.
 
     Raises:
@@ -148,14 +159,14 @@ def restore(item: KeyItem, version: str, state_dir: str, warnings: list[str]) ->
     """
     with rotation_lock.hold(state_dir, check_mode=False):
         key = served_keys.read(item, state_dir)
-        previous = _find_previous(key, state_dir)
+        previous = _find_previous(key, open_store, state_dir)
         if previous["version"] != version:
             raise StateError("another process has changed the key's files meanwhile")
 
         note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
         served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True))
         if previous["key_id"] != key.key_id:
-            key_restore.restore(item, state_dir)
+            key_restore.restore(open_store(item), item, state_dir)
             if item["certificate"]:
                 path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
                 warnings.append(

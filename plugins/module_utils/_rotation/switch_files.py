@@ -17,7 +17,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     FileOption,
-    PendingSwitch,
     RotationPaths,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
@@ -109,16 +108,6 @@ def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
 
     if key_bundles.is_requested(item):
         safe_files.remove(build_successor_name(rotation_files.build_base_path(item, "certificate")))
-
-
-def complete_switch(item: RotationPaths, pending: PendingSwitch) -> None:
-    """Give the certificate and CSR of an activated key file their final paths, also after an interrupted restore."""
-    next_path = build_successor_name(rotation_files.build_base_path(item, "key"))
-    if rotation_files.is_same_file(next_path, pending.key):
-        rotation_files.move(next_path, pending.key)
-    # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
-    if not os.path.lexists(next_path):
-        activate_public_files(item, pending.old_key_id)
 
 
 def may_change_attributes(file: safe_files.ExistingFile) -> bool:

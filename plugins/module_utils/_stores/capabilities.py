@@ -18,6 +18,8 @@ class Capabilities:
         can_be_shared_by_hosts: Whether other hosts may use the very same key, so that destroying it affects them.
         enforces_key_attributes: Whether the store fixes at generation what a key may do: be archived, unwrap, or sign.
         protection: The value of the policy's rule ``protection`` that its keys satisfy.
+        holds_key_history: Whether an item's location holds all of its keys, each under its key ID. Every key there
+            after the first is then a predecessor, even if no rotation has replaced it.
         has_permissions: Whether a key has a mode, an owner and a group.
         unlocked_by: The option of an item that unlocks its key, or None.
     """
@@ -27,5 +29,6 @@ class Capabilities:
     can_be_shared_by_hosts: bool = False
     enforces_key_attributes: bool = False
     protection: str = "file"
+    holds_key_history: bool = False
     has_permissions: bool = False
     unlocked_by: str | None = None

@@ -146,7 +146,7 @@ FILE = _Files(
         can_restore_previous_key=True, can_answer_challenges=True, has_permissions=True, unlocked_by="passphrase"
     ),
 )
-AGE = _AgeIdentities("age", Capabilities(has_permissions=True))
+AGE = _AgeIdentities("age", Capabilities(holds_key_history=True, has_permissions=True))
 TOKEN = _Tokens(
     "token",
     Capabilities(can_be_shared_by_hosts=True, enforces_key_attributes=True, protection="token", unlocked_by="pin"),
@@ -211,6 +211,10 @@ class KeyLocation:
     def locate_predecessor(self, key_id: str, rotation_dir: str | None = None) -> str:
         """Return the location at which a key that this one has replaced is kept."""
         return self.kind.locate_predecessor(self.text, key_id, rotation_dir)
+
+    def locate_key_in_use(self, key_id: str) -> str:
+        """Return the location that receipts and the vault record for the key in use, which has this ID."""
+        return self.locate_predecessor(key_id) if self.capabilities.holds_key_history else self.text
 
 
 def normalize(text: str) -> str:

@@ -12,7 +12,10 @@ An error in one key's options or files is reported in its row, and does not affe
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
@@ -20,6 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import served_notes, service_updates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoringStore
 
 _Task = HostTask[protocol.Options]
 
@@ -65,7 +73,11 @@ def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.Confirmat
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import service_checks
 
     warnings: list[str] = []
-    rows = service_checks.confirm(task.params["keys"], task.read_relay(protocol.CONFIRM), state_dir, warnings)
+    with contextlib.ExitStack() as stack:
+        open_store = partial(_open_store, state_dir, stack)
+        rows = service_checks.confirm(
+            task.params["keys"], task.read_relay(protocol.CONFIRM), open_store, state_dir, warnings
+        )
     return FlowResult(False, rows, warnings=warnings)
 
 
@@ -79,10 +91,20 @@ def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pr
     warnings: list[str] = []
     for item in task.params["keys"]:
         try:
-            service_checks.restore(item, versions[item["key"]], state_dir, warnings)
+            with contextlib.ExitStack() as stack:
+                open_store = partial(_open_store, state_dir, stack)
+                service_checks.restore(item, versions[item["key"]], open_store, state_dir, warnings)
         except KeyopsError as error:
             failed_rows[item["key"]] = service_updates.build_failed_row(item, error)
 
     updated = service_updates.run(task)
     rows = [failed_rows.get(row["key"], row) for row in updated.results]
     return replace(updated, changed=True, results=rows, warnings=[*warnings, *updated.warnings])
+
+
+def _open_store(state_dir: str, stack: contextlib.ExitStack, item: protocol.KeyItem) -> RestoringStore:
+    """Open the store of a key that its services have rejected."""
+    # Not at the top: most runs restore nothing.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers import restoring
+
+    return restoring.open_store(KeyLocation.of_item(item).kind, StoreContext([item], state_dir, False, stack))

@@ -16,10 +16,10 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_lock
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import provisioned_keys
 
 _Task = HostTask[protocol.Options]
@@ -89,9 +89,9 @@ def _load_flow(step: protocol.KeyStep) -> provisioned_keys.Flow:
 
 
 def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:
-    """Return the certificates of the keys that still exist. A key on a token counts while it has a certificate."""
+    """Return the certificates of the keys that still exist. A key outside a file counts while it has a certificate."""
     existing = {}
     for key, certificate in task.read_relay(protocol.CERTIFICATES).items():
-        if os.path.lexists(certificate if reference.is_token(key) else key):
+        if os.path.lexists(KeyLocation.parse(key).file or certificate):
             existing[key] = certificate
     return FlowResult(False, [], relay=provisioned_keys.read_certificates(existing, {}))

@@ -7,7 +7,7 @@ This is the opposite of eligibility.py. There, anything that could let a key sig
 anything that could have let others encrypt to a key keeps it on its host. A declared usage is believed only where it
 keeps the key. Two kinds of key carry no usage and still count as signing keys:
 
-- a key in OpenSSH format, although a rotation keeps it if it is an RSA key (_rotation/predecessors.py);
+- a key in OpenSSH format, although a rotation keeps it if it is an RSA key (_stores/files/rotation.py);
 - another program's key that is declared to authenticate, if a certificate that the task names limits it to TLS.
 """
 

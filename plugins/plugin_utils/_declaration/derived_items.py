@@ -7,19 +7,17 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, choose_outgoing_usage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     RotationPaths,
     build_base_path,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
     build_successor_name,
 )
 
@@ -29,8 +27,6 @@ _NOT_INHERITED = ("regenerate", "certificate", "certificates")
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 #: The options that protect a key, and therefore its recovered successor and predecessors too.
 _PROTECTING = ("passphrase", "pin", "mode", "owner", "group")
-#: The end of a successor's or predecessor's path, or of its label in a PKCS#11 URI.
-_ROTATION_SUFFIX = re.compile(r"[.](next|[0-9a-f]{16})(?=$|[;?])")
 
 
 def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
@@ -42,9 +38,9 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
         certificate: The path of the current key's certificate, if it has one.
     """
     successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
-    successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
-    if successor.pop("format", None):  # it waits in a PEM file, from which age takes no recipient
-        successor["place"] = age_locations.get_reference(item)
+    location = KeyLocation.of_item(item)
+    successor.update(key=row["next"], place=location.text, algorithm=item.get("algorithm", row.get("algorithm")))
+    successor.pop("format", None)  # it waits in a PEM file, from which age takes no recipient
     files = RotationPaths(
         key=item["key"],
         certificate=certificate,
@@ -53,7 +49,7 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
     )
     if "request" in item:
         successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
-    if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
+    if location.capabilities.enforces_key_attributes and item.get("usage") not in NONSIGNING:
         successor["sealed"] = False  # it gets its label later
     if certificate:
         successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
@@ -74,20 +70,25 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
     """
     item = find_item(location, items)
-    if age_locations.get_file(location) in items:
+    if _get_declared_location(location) in items:
         return item
     return select_protection(item)
 
 
 def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the item of the key that is at a location, or whose successor or predecessor is; or no options."""
-    location = age_locations.get_file(location)
+    location = _get_declared_location(location)
     if location in items:
         return items[location]
-    base, suffix_count = _ROTATION_SUFFIX.subn("", location)
-    if not suffix_count:
+    base = KeyLocation.parse(location).without_rotation_suffix
+    if base == location:
         return {}
     return items.get(base) or _find_by_base_path(base, items.values())
+
+
+def _get_declared_location(location: str) -> str:
+    """Return a location as an item's ``key`` has it, without any suffix that selects one key of a file."""
+    return KeyLocation.parse(location).file or location
 
 
 def build_request_item(row: Mapping[str, Any], items: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
@@ -145,7 +146,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     if key_id and key_id[:16] in old["key"]:
         return rotation_files.list_old_public_files(files, key_id)
     public = switch_files.list_public_file_options(files)
-    if old["key"].endswith(".next"):
+    if KeyLocation.parse(old["key"]).is_successor:
         return [build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
     paths = [rotation_files.get_path(files, option) for option in public]
     return [*paths, *item.get("certificates", ())]

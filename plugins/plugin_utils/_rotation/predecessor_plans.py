@@ -15,12 +15,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     PredecessorRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
 
 
 def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria) -> list[OldKeyRow]:
     """Return the predecessors of the key that ``row`` describes, each with whether it is due for removal."""
+    holds_key_history = KeyLocation.of_item(item).capabilities.holds_key_history
     planned = []
     for old in row["old"]:
         signs = only_signs(old, records.archived)
@@ -31,9 +33,9 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
             is_unwanted = not signs and _has_retention_expired(old, row, records, criteria)
-        # Any file can be named like a predecessor, but every identity of a declared file belongs to its item.
-        is_stolen_identity = old["key_id"] in criteria.compromised and item.get("format") == "age"
-        retire = is_unwanted and (_is_fully_replaced(old, row) or (is_stolen_identity and row["state"] == "current"))
+        # Any file can be named like a predecessor, but every key of a declared history belongs to its item.
+        is_own_stolen_key = old["key_id"] in criteria.compromised and holds_key_history
+        retire = is_unwanted and (_is_fully_replaced(old, row) or (is_own_stolen_key and row["state"] == "current"))
         planned.append(
             OldKeyRow(key=old["key"], key_id=old["key_id"], replaced=old["replaced"], signs=signs, retire=retire)
         )

@@ -16,10 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     KeyopsError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
@@ -161,7 +160,7 @@ def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> N
     for key in planned:
         locations = {old["key_id"]: old["key"] for old in key.row["old"]}
         key_id = key.row["key_id"] or ""
-        locations[key_id] = age_locations.locate(key.key, key_id) if key.inspected.item.get("format") else key.key
+        locations[key_id] = KeyLocation.of_item(key.inspected.item).locate_key_in_use(key_id)
         expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id
@@ -204,7 +203,7 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
 
 def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
     """Return a successor's error, with the way out if it shows that this key can never be archived."""
-    if error["class"] not in _LASTING_REFUSALS or reference.is_token(location):
+    if error["class"] not in _LASTING_REFUSALS or KeyLocation.parse(location).file is None:
         return error
     remedy = offer("move it to another directory", "move_file", path=location)
     message = f"{error['message'].rstrip('.')}. This is a successor that is not in use yet: {remedy}, and run again"

@@ -19,12 +19,11 @@ from collections.abc import Iterable, Sequence
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
@@ -149,10 +148,11 @@ def _show_recipients(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
 ) -> None:
     """Show the recipient of each new age identity that is archived. Only the operator can give it to the senders."""
+    locations = _locate_keys(task)
     for row in rows:
         new_key_id, _old_key_id = get_key_ids(row)
         valid = records.list_valid(revisions.get(new_key_id, []))
-        if valid and age_locations.is_identity(row["old"] or ""):
+        if valid and locations[row["key"]].kind is AGE:  # only this format has recipients
             recipient = age.encode_recipient(valid[-1].public_key)
             task.show(escape_controls(f"{task.host}: the recipient of {row['key']} is now {recipient}"))
 
@@ -160,18 +160,25 @@ def _show_recipients(
 def _select_irreversible(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
 ) -> list[protocol.Row]:
-    """Return the switches whose old key is never restored, because it is archived, banned or on a token.
+    """Return the switches whose old key is never restored, because it is archived or banned, or its store cannot.
 
     The vault notes the others as replaced only when they are finished. A note is permanent, and a restored key that
     had one would be reported as having reappeared.
     """
     banned = bans.find(task.vault, [row["old_key_id"] for row in rows])
+    locations = _locate_keys(task)
     irreversible = []
     for row in rows:
         _new_key_id, old_key_id = get_key_ids(row)
-        if revisions.get(old_key_id) or old_key_id in banned or is_token(row["key"]):
+        can_restore = locations[row["key"]].capabilities.can_restore_previous_key
+        if revisions.get(old_key_id) or old_key_id in banned or not can_restore:
             irreversible.append(row)
     return irreversible
+
+
+def _locate_keys(task: ControllerTask[protocol.Options]) -> dict[str, KeyLocation]:
+    """Return each item's location, by its option ``key``."""
+    return {item["key"]: KeyLocation.of_item(item) for item in task.params["keys"]}
 
 
 def _store_certificates(task: ControllerTask[protocol.Options], rows: Iterable[CheckedRow]) -> None:
@@ -284,13 +291,11 @@ def _record_locations(task: ControllerTask[protocol.Options], rows: Sequence[pro
     """
     known = lost_keys.find_expected_keys(task.vault, task.host, [], task.expected)
 
+    locations = _locate_keys(task)
     key_ids_by_location = {}
     for row in rows:
         new_key_id, _old_key_id = get_key_ids(row)
-        location = row["key"]
-        if age_locations.is_identity(row["old"] or ""):
-            location = age_locations.locate(location, new_key_id)
-        key_ids_by_location[location] = new_key_id
+        key_ids_by_location[locations[row["key"]].locate_key_in_use(new_key_id)] = new_key_id
     for row in rows:
         _new_key_id, old_key_id = get_key_ids(row)
         if row["old"]:

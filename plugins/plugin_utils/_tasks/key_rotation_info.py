@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
     InspectionReply,
     InspectionRow,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, short_ids
@@ -158,7 +159,7 @@ def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey
         expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected)
         lost.update(expected.in_task)
     for key in planned:
-        if key.inspected.item.get("format") == "age":
+        if KeyLocation.of_item(key.inspected.item).capabilities.holds_key_history:
             lost.update(_find_lost_identities(task, key, receipted))
     return lost
 

@@ -26,11 +26,11 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -270,7 +270,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
 
     lost = key_rotation_info.find_lost(task, reply, planned)
     progress.lost = key_rotation_info.describe_lost(task, lost)
-    lost_files = {location_notes.normalize(age_locations.get_file(location)) for location in lost}
+    lost_files = {location_notes.normalize(KeyLocation.parse(location).file or location) for location in lost}
     for key in keys:
         if location_notes.normalize(key) in lost_files:
             state.warnings += state.planned[key].warnings

@@ -39,6 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_restore, rotation_lock
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.restoring import FileRestore
 
 FORMS = ["separate", "der", "traditional", "combined", "keystore", "rotation_dir", "link"]
 
@@ -328,13 +329,15 @@ def test_a_restore_brings_back_the_files_and_keeps_the_successor(estate, form):
     before, old = read_files(estate), inspect(estate, item)
     prepare(estate, item)
     names, next_id = read_files(estate).keys(), inspect(estate, item)["next_key_id"]
-    assert key_restore.find_previous(*locate(estate, item)) is None
+    assert key_restore.find_previous(FileRestore(), *locate(estate, item)) is None
     certificates = tuple(pem.read_contents(read_pem(item, "certificate"), pem.CERTIFICATE))
 
     run_rotation(estate, item)
-    assert key_restore.find_previous(*locate(estate, item)) == key_restore.PreviousKey(old["key_id"], certificates)
+    assert key_restore.find_previous(FileRestore(), *locate(estate, item)) == key_restore.PreviousKey(
+        old["key_id"], certificates
+    )
     for _repetition in range(2):
-        key_restore.restore(*locate(estate, item))
+        key_restore.restore(FileRestore(), *locate(estate, item))
     restored, row = read_files(estate), inspect(estate, item)
     assert restored.keys() == names and before.items() <= restored.items()
     assert (row["state"], row["begun"], row["next_key_id"], row["old"]) == ("ready", False, next_id, [])
@@ -354,7 +357,7 @@ def test_a_restore_brings_back_the_files_and_keeps_the_successor(estate, form):
 @pytest.mark.parametrize(("form", "sequel"), [("combined", "switch"), ("link", "switch"), ("rotation_dir", "restore")])
 def test_the_next_run_ends_cleanly_after_a_killed_restore(estate, form, sequel):
     item = plant(estate, form)
-    restore = partial(key_restore.restore, *locate(estate, item))
+    restore = partial(key_restore.restore, FileRestore(), *locate(estate, item))
     for number in range(1, 30):
         old_id, old_public_key = inspect(estate, item)["key_id"], read_public_key(item)
         old_chain = pem.read_contents(read_pem(item, "certificate"), pem.CERTIFICATE)
@@ -389,7 +392,7 @@ def test_a_csr_that_only_one_of_the_keys_has_stays_with_it(estate):
         os.remove(missing)
         names = read_files(estate).keys()
         run_rotation(estate, item)
-        key_restore.restore(*locate(estate, item))
+        key_restore.restore(FileRestore(), *locate(estate, item))
         assert read_files(estate).keys() == names
 
 
@@ -412,7 +415,7 @@ def test_what_is_not_restored(estate):
         if content:
             path.write_bytes(content)
         with pytest.raises(error, match=name):
-            key_restore.restore(*locate(estate, item))
+            key_restore.restore(FileRestore(), *locate(estate, item))
         path.write_bytes(before.get(name, [b""])[0])
         assert is_pair(item)
 
@@ -421,7 +424,7 @@ def test_what_is_not_restored(estate):
     prepare(estate, mail)
     run_rotation(estate, mail)
     with pytest.raises(StateError, match="only signing keys"):
-        key_restore.find_previous(*locate(estate, mail))
+        key_restore.find_previous(FileRestore(), *locate(estate, mail))
 
 
 @pytest.mark.system

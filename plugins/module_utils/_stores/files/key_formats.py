@@ -26,7 +26,7 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-#: Blocks that do not depend on the key. A key file with the key's own certificate is refused (switch_obstacles.py).
+#: Blocks that do not depend on the key. A key file with the key's own certificate is refused (rotation_obstacles.py).
 _KEPT_LABELS = ("DH PARAMETERS", "X9.42 DH PARAMETERS", *pem.CERTIFICATE)
 
 

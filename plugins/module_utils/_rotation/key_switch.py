@@ -1,0 +1,199 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Activate a key's successor, and finish the rotation once the services use it.
+
+The successor must be a valid key, and not a copy of the key in use. If the key has a certificate, the successor must
+have a valid one of its own. A nonsigning successor must have the archive that the controller has confirmed and that
+this host's receipt names. What cannot be kept is refused beforehand (switch_obstacles.py). A switch has this order:
+
+1. Give the successor, its certificate and its CSR the form and the permissions of the old ones.
+2. Record that the old key is replaced, and that the switch is pending.
+3. Link the old certificate and CSR to the names under which they are kept.
+4. Have the store activate the successor.
+5. Have the store complete that, and give the new certificate and CSR the names in use.
+
+After a kill before the successor is active, the next run starts again. Later, it sees the pending switch, and repeats
+5. While a switch is pending, it reports "changed", so that the services are notified.
+
+To finish, the new key must be active and valid. Step 5 is repeated; then an old signing key is removed with its CSR,
+and last the record of the pending switch. Only a key that this host has recorded as replaced (replaced_keys.py) is
+removed, and a declared usage alone destroys no key: the key must be known to sign, and no evidence (key_removal.py) may
+show that it could have encrypted. The old certificate is always kept.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import AnnouncedRequest, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    key_inspection,
+    predecessors,
+    replaced_keys,
+    rotation_certificates,
+    rotation_files,
+    switch_files,
+    switch_obstacles,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
+    build_predecessor_name,
+)
+
+
+def check_may_switch(store: RotatingStore, rotation: Rotation, state_dir: str, confirmed: Mapping[str, str]) -> None:
+    """Raise an error if activating a successor that is ready would fail, or could lose a certificate or encrypted data.
+
+    Args:
+        confirmed: By key ID, the digest of each successor's sealed key that the controller has found in the vault.
+    """
+    current = rotation.current
+    successor = rotation.successor
+    if successor is None or rotation.state != "ready":
+        return
+    if current is None:
+        raise KeyExists(
+            f"{rotation.location}: a successor exists, but there is no key to replace; generate one with private_key"
+        )
+    key_id = successor.facts.key_id
+    if key_id == current.facts.key_id:
+        remedy = "remove this copy and run again"
+        if KeyLocation.parse(successor.location).file:
+            remedy = offer(remedy, "remove_file", path=successor.location)
+        raise KeyExists(
+            f"{successor.location}: is a copy of the current key {rotation.location}, not a successor; {remedy}"
+        )
+
+    switch_obstacles.check(store, rotation, current)
+    store.check_successor(rotation, successor)
+
+    if key_inspection.needs_archive(rotation):
+        receipt = _receipts.read_receipt(state_dir, key_id)
+        if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
+            raise NotArchivedRefused(
+                f"{successor.location}: the new key {key_id[:16]}... is not activated until its archive is "
+                "confirmed; archive it with key_archive, or set archive: false"
+            )
+
+
+def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: list[str]) -> Row:
+    """Replace a key, its certificate and its CSR with the new ones if those are ready, or resume doing so."""
+    item = rotation.item
+    pending = rotation.active_switch
+    if pending is None:
+        if rotation.current is None or rotation.successor is None or rotation.problem:
+            return _build_unchanged_row(rotation)
+        pending = PendingSwitch(rotation.location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
+        warnings += rotation_certificates.convert_successor(item, pending.key_id)  # 1
+        warnings += store.prepare_successor(rotation, rotation.current, rotation.successor)
+        rotation_certificates.copy_attributes_to_successor(item)
+        replaced_keys.add(state_dir, pending.key, pending.old_key_id, store.list_predecessor_ids(rotation))  # 2
+        rotation_files.write_pending_switch(state_dir, pending)
+        switch_files.preserve_public_files(item, pending.old_key_id)  # 3
+        store.activate_successor(rotation, pending)  # 4
+    _complete_switch(store, rotation, pending)  # 5
+
+    # An archived key that has vanished remains expected, so that it is reported as lost.
+    receipt = _receipts.read_receipt(state_dir, pending.old_key_id)
+    is_expected = bool(receipt and receipt.place)
+    has_old_key = is_expected or pending.old_key_id[:16] in store.list_predecessor_ids(rotation)
+    return _build_changed_row(rotation, "switched", pending, has_old_key)
+
+
+def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> None:
+    """Do what remains once the successor is active."""
+    store.complete_activation(rotation, pending)
+    # If the activated key already has a successor of its own, the successor's certificate and CSR are that key's.
+    has_further_successor = rotation.active_switch is not None and rotation.successor is not None
+    if not has_further_successor:
+        switch_files.activate_public_files(rotation.item, pending.old_key_id)
+
+
+def check_may_finish(store: RotatingStore, rotation: Rotation) -> None:
+    """Raise an error if a newly activated key is invalid, so that its predecessor is not destroyed."""
+    if rotation.current and rotation.active_switch:
+        store.validate_rotated_key(rotation, rotation.current)
+
+
+def finish(
+    store: RotatingStore, rotation: Rotation, state_dir: str, request: AnnouncedRequest, warnings: list[str]
+) -> Row:
+    """End a pending switch whose new key the services use, and remove the old key if it has only signed."""
+    pending = rotation.active_switch
+    if pending is None:
+        return _build_unchanged_row(rotation)
+
+    _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
+    old = store.read_predecessor(rotation, pending.old_key_id)
+    if old is not None and rotation.item["old_keys"] != "keep":
+        reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
+        if reason is None:
+            reason = _remove_signing_key(store, rotation, old, state_dir)
+        if reason is None:
+            old = None
+        elif not old.may_encrypt(rotation.item["usage"]):
+            warnings.append(f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}")
+    rotation_files.remove_pending_switch(state_dir, pending.key)
+    return _build_changed_row(rotation, "current", pending, old is not None)
+
+
+def _find_reason_to_keep(pending: PendingSwitch, key_id: str, state_dir: str, request: AnnouncedRequest) -> str | None:
+    """Return why the key at the predecessor's location must not be removed, even if it only signs; otherwise None."""
+    if key_id != pending.old_key_id:
+        return "its file is missing or holds another key"
+    if key_id == pending.key_id:
+        return "it is the key that is in use"
+    if key_id in request.get("shared", ()):
+        return "other hosts may use it"
+    if key_id not in replaced_keys.read(state_dir, pending.key):
+        return "this host has no record that it was replaced"
+    if key_id in request["recorded"]:
+        return "the vault has an archive record of it, so it may have encrypted data"
+    return None
+
+
+def _remove_signing_key(store: RotatingStore, rotation: Rotation, old: StoredKey, state_dir: str) -> str | None:
+    """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
+    removal = predecessors.inspect_removal(old, rotation.item, state_dir)
+    if removal.needs_archive:
+        return removal.reason
+
+    permit = key_removal.authorize(removal, confirmed={})
+    # The certificate is kept: it is public, and verifies the key's signatures.
+    if rotation.item["request"]:
+        base_path = rotation_files.build_base_path(rotation.item, "request")
+        safe_files.remove(build_predecessor_name(base_path, old.facts.key_id))
+    store.remove_predecessor(rotation, old, permit)
+    return None
+
+
+def _build_unchanged_row(rotation: Rotation) -> Row:
+    return {
+        "key": rotation.item["key"],
+        "state": rotation.state,
+        "changed": False,
+        "problem": rotation.problem,
+        "certificate": rotation.item["certificate"],
+        "key_id": rotation.current.facts.key_id if rotation.current else None,
+        "old_key_id": None,
+        "old": None,
+    }
+
+
+def _build_changed_row(rotation: Rotation, state: str, pending: PendingSwitch, has_old_key: bool) -> Row:
+    return {
+        **_build_unchanged_row(rotation),
+        "state": state,
+        "changed": True,
+        "key_id": pending.key_id,
+        "old_key_id": pending.old_key_id,
+        "old": rotation.locate_predecessor(pending.old_key_id) if has_old_key else None,
+    }

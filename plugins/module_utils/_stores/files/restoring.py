@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Undo the switch of a key file. Both keys have a file name at all times; _rotation/key_restore.py has the order."""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated, read_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.key_restore import get_next_path, get_old_path
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoreItem, RestoringStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
+
+
+class FileRestore(RestoringStore):
+    """Key files, including combined files and keystores."""
+
+    def inspect_restore(self, item: RestoreItem, switch: PendingSwitch) -> tuple[KeyFacts, KeyFacts] | None:
+        """Read the file in use, and validate the predecessor's."""
+        current = read_facts(switch.key, item["passphrase"])
+        if current is None or current.key_id != switch.key_id:
+            return None
+
+        old_path = get_old_path(item, "key", switch)
+        if not os.path.lexists(old_path):
+            raise KeyNotFound(f"{old_path}: the previous key no longer exists")
+        previous, _loaded = load_validated(old_path, item["passphrase"])
+        if previous.facts.key_id != switch.old_key_id:
+            raise KeyNotFound(f"{old_path}: it holds another key than the previous one")
+
+        next_path = get_next_path(item, "key")
+        if os.path.lexists(next_path) and not rotation_files.is_same_file(next_path, switch.key):
+            raise KeyExists(f"{next_path}: the new key already has a successor, so it cannot become one itself")
+        return previous.facts, current
+
+    def prepare_restore(self, item: RestoreItem, switch: PendingSwitch) -> None:
+        """Link the new key to the successor's name, and write out the certificates of a combined file or keystore."""
+        bundle = certificate_files.read(switch.key, item["passphrase"]) if key_bundles.is_requested(item) else None
+        if bundle:
+            safe_files.replace(safe_files.NewFile(get_next_path(item, "certificate"), bundle.text.encode(), 0o644))
+        rotation_files.create_hard_link(switch.key, get_next_path(item, "key"))
+
+    def restore_predecessor(self, item: RestoreItem, switch: PendingSwitch) -> None:
+        """Rename the old key over the new one."""
+        rotation_files.move(get_old_path(item, "key", switch), switch.key)
+
+    def complete_restore(self, item: RestoreItem) -> None:
+        """Give the successor's key file the form in which it was generated."""
+        file = certificate_files.read(get_next_path(item, "certificate")) if item["certificate"] else None
+        leaf = file.certificates[0] if file and file.certificates else None
+        key_formats.reset_successor(get_next_path(item, "key"), item["passphrase"], leaf)

@@ -1,0 +1,241 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Rotate key files: PEM, DER, combined files and keystores. _rotation/rotation_files.py defines the names.
+
+The old key is linked to its predecessor's name before the successor is renamed over it, so each key has a name at all
+times. A file that merely has a predecessor's name, such as a backup with a date, is reported and left alone.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    MAX_KEY_FILE_SIZE,
+    choose_next_protection,
+    load_validated,
+    path_in_errors,
+    read_facts,
+    read_mode,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    replaced_keys,
+    rotation_certificates,
+    rotation_files,
+    switch_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import rotation_obstacles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
+    build_predecessor_name,
+    build_successor_name,
+)
+
+
+class FileRotation(RotatingStore):
+    """The key files of one call."""
+
+    def __init__(self, context: StoreContext) -> None:
+        """Raise OptionError if an item has a PIN."""
+        if any(item.get("pin") is not None for item in context.items):
+            raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
+        self._state_dir = context.state_dir
+
+    def inspect_rotation(
+        self, item: KeyItem, pending: PendingSwitch | None
+    ) -> tuple[StoredKey | None, StoredKey | None]:
+        """Read the key file and its successor; raise an error if such a file cannot be rotated."""
+        path = reference.parse_path(item["key"]).path
+        if os.path.islink(path):
+            raise FileError(
+                f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the "
+                "file itself"
+            )
+
+        current = read_key(KeyLocation.of_item(item).normal_form, item["passphrase"])
+        successor = read_key(KeyLocation.of_item(item).locate_successor(item["rotation_dir"]), item["passphrase"])
+        if current is None:
+            return None, successor
+        is_keystore = current.facts.container == "pkcs12"
+        if is_keystore and (not key_bundles.is_requested(item) or current.may_encrypt(item["usage"])):
+            raise OptionError(
+                f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
+                "same path"
+            )
+        return replace(current, is_foreign=self._is_foreign(current)), successor
+
+    def _is_foreign(self, current: StoredKey) -> bool:
+        """Return whether another program generated the key: it has no usage mark, and no rotation removed that."""
+        if current.facts.bound_usage is not None:
+            return False
+        return current.facts.container != "traditional" or not replaced_keys.read(self._state_dir, current.location)
+
+    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+        """Return the files whose names end in the first digits of their own key ID, and warn of similar files."""
+        keys = []
+        for path, base_path in rotation_files.list_predecessor_candidates(rotation.item):
+            key = _try_read_key(path, rotation.item["passphrase"])
+            if key and path == build_predecessor_name(base_path, key.facts.key_id):
+                keys.append(key)
+                continue
+            mismatch = f"holds another key ({key.facts.key_id[:16]}...)" if key else "no key can be read from it"
+            warnings.append(
+                f"{path}: it is named like an old key of {rotation.location}, but {mismatch}; it is left alone"
+            )
+        return _mark_ssh_keys(keys, rotation.item)
+
+    def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
+        """Take the IDs from the file names, so that no key is decrypted."""
+        return {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(rotation.item)}
+
+    def read_predecessor(self, rotation: Rotation, key_id: str) -> StoredKey | None:
+        """Read only this predecessor's file."""
+        key = read_key(rotation.locate_predecessor(key_id), rotation.item["passphrase"])
+        return _mark_ssh_keys([key], rotation.item)[0] if key else None
+
+    def validate_rotated_key(self, rotation: Rotation, key: StoredKey) -> None:
+        """Load the key with full validation."""
+        load_validated(key.location, rotation.item["passphrase"])
+
+    def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
+        """Check that the file can be replaced without losing its access, its links or a certificate."""
+        rotation_obstacles.check_key_file(rotation.item, current.facts.key_id)
+
+    def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
+        """Check that the successor is valid, and that this process may set its attributes."""
+        self.validate_rotated_key(rotation, successor)
+        safe_files.needs_attribute_change(*_choose_attributes(rotation))  # raises if this process may not
+
+    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
+        """Give the successor the old file's format and attributes, so that a service can read its key at all times."""
+        # Not at the top: most runs switch no key.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
+
+        item = rotation.item
+        leaf = None
+        if current.facts.container == "traditional":
+            leaf = rotation_certificates.read_successor_leaf(item, successor.facts.key_id)
+        warnings = key_formats.convert_successor(item, current.facts, successor.facts, successor.location, leaf)
+        if key_bundles.is_requested(item):
+            _bundle_successor(item, current.facts.key_id)
+
+        file, mode, owner, group = _choose_attributes(rotation)
+        if safe_files.needs_attribute_change(file, mode, owner, group) or switch_files.may_change_attributes(file):
+            safe_files.set_attributes(file, mode, owner, group, extended_attributes_from=rotation.location)
+        return warnings
+
+    def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        """Link the old key to its predecessor's name, and rename the successor over it."""
+        rotation_files.create_hard_link(rotation.location, rotation.locate_predecessor(switch.old_key_id))
+        rotation_files.move(rotation.successor_location, rotation.location)
+
+    def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        """Remove the second name that an interrupted restore has given the key in use."""
+        if rotation_files.is_same_file(rotation.successor_location, rotation.location):
+            rotation_files.move(rotation.successor_location, rotation.location)
+
+    def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
+        """Delete the file."""
+        key_removal.remove_file(permit, key.facts, key.location)
+
+
+def read_key(location: str, passphrase: str | None) -> StoredKey | None:
+    """Return the key in a file, or None if there is none; raise as ``read_facts`` does."""
+    facts = read_facts(location, passphrase)
+    if facts is None:
+        return None
+    return StoredKey(
+        location, facts, rotation_files.read_modification_time(KeyLocation.parse(location).file or location)
+    )
+
+
+def _try_read_key(path: str, passphrase: str | None) -> StoredKey | None:
+    """Return the key in a file; None if it is not a file, is not a key, or has another passphrase."""
+    try:
+        return read_key(path, passphrase)
+    except (KeyUnreadable, FileError):
+        return None
+
+
+def _mark_ssh_keys(keys: list[StoredKey], item: KeyItem) -> list[StoredKey]:
+    """Return an item's predecessors, with a reason to keep each RSA key if the item is for SSH."""
+    rsa_ids = {key.facts.key_id for key in keys if key.facts.algorithm.startswith("rsa-")}
+    if not rsa_ids or not _is_for_ssh(item):
+        return keys
+    reason = "it is an RSA key for SSH, to which age may have encrypted data"
+    return [replace(key, reason_to_keep=reason) if key.facts.key_id in rsa_ids else key for key in keys]
+
+
+def _is_for_ssh(item: KeyItem) -> bool:
+    """Return whether a key file has an SSH public key file for RSA, or a predecessor in OpenSSH format.
+
+    A key's own format is not enough: its successors are in PKCS#8, which ssh and age read too.
+    """
+    if _file_contains(f"{item['key']}.pub", b"ssh-rsa "):
+        return True
+    candidates = rotation_files.list_predecessor_candidates(item)
+    return any(_file_contains(path, b"BEGIN OPENSSH PRIVATE KEY") for path, _base_path in candidates)
+
+
+def _file_contains(path: str, marker: bytes) -> bool:
+    """Return whether a file can be read and contains these bytes."""
+    try:
+        return marker in safe_files.read_file(path, follow_links=True)
+    except FileError:
+        return False
+
+
+def _choose_attributes(rotation: Rotation) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
+    """Return the file of the new key in a key rotation, and the mode, owner and group that it must get.
+
+    These come from the task's options, or else from the old key's file.
+
+    Raises:
+        OptionError: The option ``mode`` is not valid for a key file.
+        FileError: A file cannot be read, or no longer exists.
+    """
+    old = safe_files.read_existing(rotation.location, MAX_KEY_FILE_SIZE)
+    new = safe_files.read_existing(rotation.successor_location, MAX_KEY_FILE_SIZE)
+    if old is None or new is None:
+        raise FileError(
+            f"{rotation.location}: another process has removed the key or its successor; {offer('run again', 'repeat')}"
+        )
+    mode = read_mode(rotation.item["mode"]) if rotation.item["mode"] else None
+    protection = choose_next_protection(old, mode, rotation.item["owner"], rotation.item["group"])
+    return new, protection["mode"], protection["owner"], protection["group"]
+
+
+def _bundle_successor(item: KeyItem, old_key_id: str) -> None:
+    """Combine a rotation's new key and its certificate into one file, in the format of the current key file.
+
+    The old certificate is saved as PEM.
+    """
+    next_key_path = build_successor_name(rotation_files.build_base_path(item, "key"))
+    passphrase = item["passphrase"]
+    old_bundle = certificate_files.read(item["key"], passphrase)
+    new_chain = certificate_files.read(rotation_certificates.get_successor_path(item))
+    new_key = safe_files.read_existing(next_key_path)
+    if old_bundle is None or new_chain is None or new_key is None:
+        raise FileError(
+            f"{item['key']}: another process has removed a file of its rotation; {offer('run again', 'repeat')}"
+        )
+
+    with path_in_errors(item["key"]):
+        certificates = [certificate.der for certificate in new_chain.certificates]
+        content = key_bundles.replace_contents(old_bundle.file.content, new_key.content, certificates, passphrase)
+    if old_bundle.certificates:
+        old_certificate_path = build_predecessor_name(rotation_files.build_base_path(item, "certificate"), old_key_id)
+        safe_files.replace(safe_files.NewFile(old_certificate_path, old_bundle.text.encode(), 0o644))
+    safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])

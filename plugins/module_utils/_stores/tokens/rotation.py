@@ -1,0 +1,300 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Rotate keys on tokens.
+
+Labels serve as names: ``mail`` is the key in use, ``mail.next`` its successor, and ``mail.<16 hex digits>`` a
+predecessor.
+
+- Key IDs determine what is done, so a killed run can be repeated. The successor is relabelled first, so two keys
+  briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
+- An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor works under
+  the label, and only if it can have done nothing but sign. Any other old key is kept, or else nothing is switched.
+- A token does not report when a key was generated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+    OpenToken,
+    OpenTokens,
+    RequestedKey,
+    key_in_errors,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import predecessors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    TOKEN,
+    build_predecessor_name,
+    build_successor_name,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    key_pairs,
+    leftovers,
+    renaming,
+    session,
+    uri,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+
+_DECRYPTION_ATTRIBUTES = ("decrypt", "unwrap", "derive")
+
+
+class _TokenKey(StoredKey):
+    """A key whose usage is derived from the operations that its token permits (token_facts.py)."""
+
+    def find_usage(self, declared_usage: str | None) -> str | None:
+        """Prefer the declared usage of a signing key, because attributes do not distinguish the signing usages."""
+        return self.facts.bound_usage if self.facts.bound_usage in NONSIGNING else declared_usage
+
+    def may_encrypt(self, declared_usage: str | None) -> bool:
+        """Return whether the token does not let the key sign, whatever is declared."""
+        return self.facts.bound_usage != "signature"
+
+
+class TokenRotation(RotatingStore):
+    """The tokens of one call, which stay open and locked until it ends."""
+
+    def __init__(self, context: StoreContext) -> None:
+        """Log in to the items' tokens, and read their objects. In check mode, a token may be missing."""
+        requested = [_read_item(item) for item in context.items]
+        lock_directory = choose_lock_directory(context.state_dir, context.read_only)
+        self._tokens = context.stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=context.read_only))
+        self._state_dir = context.state_dir
+        self._partial_keys: list[TokenObject] = []
+        for token in self._tokens.all:
+            token.read_objects(in_full=True)
+            self._partial_keys += _exclude_partial_keys(token)
+
+    def inspect_rotation(
+        self, item: KeyItem, pending: PendingSwitch | None
+    ) -> tuple[StoredKey | None, StoredKey | None]:
+        """Find the keys with the item's label and with its successor's."""
+        token = self._tokens.get_token(item["key"])
+        if token is None:
+            return None, None
+        label = TOKEN.get_name(item["key"])
+        with key_in_errors(item["key"]):
+            current = _find_current_key(token, label, pending)
+            successors = token.list_private_keys(build_successor_name(label))
+            return _describe(item, current) if current else None, _describe(item, successors[0]) if successors else None
+
+    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+        """Return the keys whose labels end in the first digits of their own key ID."""
+        token = self._tokens.get_token(rotation.item["key"])
+        if token is None:
+            return []
+        label = TOKEN.get_name(rotation.location)
+        keys = []
+        for private in token.list_private_keys(None):
+            if private.key_id and private.label == build_predecessor_name(label, private.key_id):
+                keys.append(_describe(rotation.item, private))
+        return keys
+
+    def validate_rotated_key(self, rotation: Rotation, key: StoredKey) -> None:
+        """Have the token prove that the private key matches its public key."""
+        token_key_match.prove_match(self._get_pair(rotation, key.location, key.facts.key_id).private)
+
+    def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
+        """Check that the key in use can be relabelled, or else may be destroyed."""
+        obstacle = self._find_label_obstacle(rotation, current)
+        if obstacle:
+            raise OptionError(f"{rotation.location}: {obstacle}")
+
+    def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> str | None:
+        """Return why the successor or the key in use cannot leave its label, or None."""
+        private = self._get_pair(rotation, successor.location, successor.facts.key_id).private
+        problem = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        if problem or rotation.current is None:
+            return problem
+        return self._find_label_obstacle(rotation, rotation.current)
+
+    def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        """Give the successor the label in use, which the old key still has too."""
+        while self._partial_keys:
+            key_pairs.destroy_object(self._partial_keys.pop())
+        label = TOKEN.get_name(rotation.location)
+        self._relabel_key(rotation, switch, switch.key_id, build_successor_name(label), label)
+
+    def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        """Remove what is left under the successor's label, and relabel or destroy the old key."""
+        self.activate_successor(rotation, switch)
+        label = TOKEN.get_name(rotation.location)
+        self._relabel_key(rotation, switch, switch.old_key_id, label, build_predecessor_name(label, switch.old_key_id))
+
+    def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
+        """Destroy the key pair."""
+        key_removal.destroy_on_token(permit, key.facts, self._get_pair(rotation, key.location, key.facts.key_id))
+        self._get_token(rotation).read_objects(in_full=True)
+
+    def _get_token(self, rotation: Rotation) -> OpenToken:
+        token = self._tokens.get_token(rotation.item["key"])
+        if token is None:
+            raise AssertionError("a key was found, so its token is open")
+        return token
+
+    def _get_pair(self, rotation: Rotation, location: str, key_id: str) -> Pair:
+        """Return a key's objects as they are now; raise KeyNotFound if it no longer has the label of this location."""
+        pair = _find_pair(self._get_token(rotation), key_id, TOKEN.get_name(location))
+        if pair is None:
+            raise KeyNotFound(f"{location}: the key {key_id[:16]}... no longer has this label; run again")
+        return pair
+
+    def _find_label_obstacle(self, rotation: Rotation, current: StoredKey) -> str | None:
+        """Return why the key in use can be neither relabelled nor destroyed at the switch, or None."""
+        private = self._get_pair(rotation, current.location, current.facts.key_id).private
+        obstacle = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        if obstacle is None or not _only_signs(private):
+            return obstacle
+
+        removal = self._inspect_replaced(rotation.item, private)
+        if not removal.needs_archive:
+            return None
+        if rotation.item["old_keys"] == "keep":
+            return (
+                "the old key cannot be relabelled, so the switch would destroy it despite old_keys: keep. Remove that "
+                "option, or declare a new key with another label"
+            )
+        return (
+            "the old key cannot be relabelled, so the switch would destroy its only copy, and it may have encrypted "
+            f"data ({removal.reason}). Set destroy_unarchived: true to lose it permanently"
+        )
+
+    def _inspect_replaced(self, item: KeyItem, old: TokenObject) -> key_removal.Removal:
+        """Assess the destruction of an old key that cannot be relabelled, which ``destroy_unarchived`` may permit."""
+        removal = predecessors.inspect_removal(_describe(item, old), item, self._state_dir)
+        return replace(removal, is_waived=item["destroy_unarchived"] and item["old_keys"] != "keep")
+
+    def _relabel_key(
+        self, rotation: Rotation, switch: PendingSwitch, key_id: str, old_label: str, new_label: str
+    ) -> None:
+        """Change the label of a key pair, unless that is done already.
+
+        Duplicates and lone public keys that an interrupted run has left under either label are removed. SoftHSM stores
+        a copy before it changes the copy's label, so the old label can have several objects with this ID.
+        """
+        token = self._get_token(rotation)
+        with key_in_errors(rotation.location):
+            _remove_orphaned_public_key(token, key_id, new_label)
+            copy_count = sum(private.key_id == key_id for private in token.list_private_keys(old_label))
+            for _copy in range(copy_count):
+                pair = _find_pair(token, key_id, old_label)
+                if pair is not None:
+                    self._move_pair(rotation, switch, pair, new_label)
+            _remove_orphaned_public_key(token, key_id, old_label)
+
+    def _move_pair(self, rotation: Rotation, switch: PendingSwitch, pair: Pair, new_label: str) -> None:
+        """Relabel one copy of a key pair, or destroy it if another copy has the new label.
+
+        A signing key that cannot be relabelled is destroyed too, if the new key works.
+        """
+        token = self._get_token(rotation)
+        if _find_pair(token, str(pair.private.key_id), new_label) is not None:
+            key_pairs.destroy(pair)  # the same key stays under its new label
+        elif renaming.find_obstacle(pair.private, token.can_copy_objects) is None:
+            facts = token_facts.read_facts(pair.private)
+            spec = renaming.RenameSpec(
+                pair, str(facts.bound_usage), facts.algorithm, new_label, token_key_match.prove_match
+            )
+            renaming.rename(token.session, token.facts.label, token.can_copy_objects, spec)
+        elif _only_signs(pair.private):
+            token_key_match.prove_match(self._get_pair(rotation, rotation.location, switch.key_id).private)
+            permit = key_removal.authorize(self._inspect_replaced(rotation.item, pair.private), confirmed={})
+            key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
+        token.read_objects(in_full=True)
+
+
+def _describe(item: KeyItem, private: TokenObject) -> StoredKey:
+    """Describe one of an item's private keys."""
+    reason = None if _only_signs(private) else "its attributes do not rule out that it has encrypted data"
+    return _TokenKey(uri.rename(item["key"], private.label), token_facts.read_facts(private), reason_to_keep=reason)
+
+
+def _exclude_partial_keys(token: OpenToken) -> list[TokenObject]:
+    """Drop partly written private keys from ``token.objects``, and return them.
+
+    A key rotation that is killed while it relabels a key can leave such objects on SoftHSM. They must not be used.
+    """
+    prefixes = tuple(f"{key.uri.label}." for key in token.requested_keys)
+    partial_keys = []
+    for token_object in token.objects:
+        if leftovers.is_partial_key(token_object) and f"{token_object.label}.".startswith(prefixes):
+            partial_keys.append(token_object)
+
+    token.objects = [token_object for token_object in token.objects if token_object not in partial_keys]
+    return partial_keys
+
+
+def _read_item(item: Mapping[str, Any]) -> RequestedKey:
+    """Validate the options of a key to rotate on a token, and return the key's URI and PIN."""
+    with key_in_errors(item["key"]):
+        if item["passphrase"] is not None:
+            raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
+        key_uri = reference.parse(item["key"]).uri
+        if key_uri.label is None or key_uri.object_id is not None:
+            raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
+        return RequestedKey(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
+
+
+def _find_current_key(token: OpenToken, label: str, pending: PendingSwitch | None) -> TokenObject | None:
+    """Return the token's private key with this label, or None. Raise KeyExists if it is unclear which key is meant.
+
+    An interrupted rotation (``pending``) can leave the old and the new key with this label; the new one is returned.
+    """
+    keys = token.list_private_keys(label)
+    if pending is not None and len(keys) > 1:  # a run was killed while the old and the new key had the label
+        new_keys = [key for key in keys if key.key_id == pending.key_id]
+        if new_keys:
+            keys = new_keys
+    if len(keys) > 1:
+        raise KeyExists(
+            f"{len(keys)} keys on the token have the label {label!r}; give the one that is not in use another label. "
+            "Destroy it only if it is archived or only signs: it may be the only copy"
+        )
+    return keys[0] if keys else None
+
+
+def _only_signs(key: TokenObject) -> bool:
+    """Return whether the key's PKCS#11 attributes allow only signing, and cannot be modified."""
+    is_unmodifiable = key.attributes.get("modifiable") is False
+    can_sign = bool(key.attributes.get("sign"))
+    can_decrypt = any(key.attributes.get(name, True) for name in _DECRYPTION_ATTRIBUTES)
+    return is_unmodifiable and can_sign and not can_decrypt
+
+
+def _remove_orphaned_public_key(token: OpenToken, key_id: str, label: str) -> None:
+    """Destroy a token's public key with this ID and label if an interrupted run has left it without its private key.
+
+    A partly written public key is destroyed too.
+    """
+    if _find_pair(token, key_id, label) is not None:
+        return
+    for candidate in token.objects:
+        is_same_key = candidate.key_id == key_id or (candidate.key_id is None and candidate.object_id == key_id[:40])
+        if candidate.kind == "public_key" and candidate.label == label and is_same_key:
+            key_pairs.destroy_object(candidate)
+            token.objects = [other for other in token.objects if other is not candidate]
+
+
+def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
+    """Return the key pair with this key ID and label, or None if the token has no such private key."""
+    objects_by_kind = {}
+    for token_object in token.objects:
+        if token_object.label == label and token_object.key_id == key_id:
+            objects_by_kind[token_object.kind] = token_object
+    if "private_key" not in objects_by_kind:
+        return None
+    return Pair(objects_by_kind["private_key"], objects_by_kind.get("public_key"))
