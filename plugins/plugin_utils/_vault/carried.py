@@ -16,7 +16,8 @@ import os
 from collections.abc import Callable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, VaultReadOnly
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.paths import APPROVALS, EVENTS, UNFREEZE_APPROVALS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
@@ -27,7 +28,7 @@ _MAX_FILE_SIZE = 64 * 1024 * 1024
 REQUEST_SUFFIX = ".request"
 APPROVAL_SUFFIX = ".approval"
 #: The vault prefixes under which agents store their signed statements.
-AGENTS_PREFIXES = (paths.APPROVALS, paths.UNFREEZE_APPROVALS)
+AGENTS_PREFIXES = (APPROVALS, UNFREEZE_APPROVALS)
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
@@ -88,7 +89,7 @@ def open_request(path: object, writable: bool) -> CarriedVault:
         """
         if not writable:
             raise VaultReadOnly("nothing is written in check mode")
-        new_approvals = {name: content for name, content in statements.items() if name.startswith(paths.APPROVALS)}
+        new_approvals = {name: content for name, content in statements.items() if name.startswith(APPROVALS)}
         if new_approvals:
             approvals.update(new_approvals)
             safe_files.replace(safe_files.NewFile(approval_path, dump(approvals)))
@@ -111,7 +112,7 @@ class CarriedVault(Vault):
         """
         self._objects = objects
         self._on_create = on_create
-        self._last_event = max((path for path in objects if path.startswith(paths.EVENTS)), default="")
+        self._last_event = max((path for path in objects if path.startswith(EVENTS)), default="")
 
     def close(self) -> None:
         """Do nothing, because an in-memory vault holds no resources."""
@@ -136,7 +137,7 @@ class CarriedVault(Vault):
         """
         existing = set()
         for path in paths:
-            is_earlier_event = path.startswith(paths.EVENTS) and path <= self._last_event
+            is_earlier_event = path.startswith(EVENTS) and path <= self._last_event
             if path in self._objects or is_earlier_event:
                 existing.add(path)
         return frozenset(existing)

@@ -335,7 +335,7 @@ class TokenStorage(GeneratingStore):
         new_key = NewKey(
             algorithm=spec.new_algorithm,
             usage=spec.usage,
-            label=cast(str, options.uri.label),  # check_id has refused a new key without a label
+            label=cast(str, options.uri.label),  # a new key without a label was refused
             object_id=options.uri.object_id,
             extractable=spec.usage in NONSIGNING and options.archive != "never" and token.can_copy_objects,
             unwraps=options.unwrap,
