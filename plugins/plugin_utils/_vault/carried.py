@@ -17,7 +17,11 @@ from collections.abc import Callable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, VaultReadOnly
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.paths import APPROVALS, EVENTS, UNFREEZE_APPROVALS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.paths import (
+    APPROVALS,
+    EVENTS,
+    UNFREEZE_APPROVALS,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
