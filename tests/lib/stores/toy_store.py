@@ -19,15 +19,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store
     KeySpec,
     PlannedAction,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import StoreKind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
 
 TOY = StoreKind("toy", Capabilities())
 #: In the state directory. It maps each location to its key as PEM.
@@ -44,7 +48,7 @@ def registered() -> Iterator[None]:
         registry.unregister(TOY)
 
 
-class ToyStore(GeneratingStore, ProvingStore):
+class ToyStore(GeneratingStore, ProvingStore, RotatingStore):
     def __init__(self, context: StoreContext) -> None:
         self._path = Path(context.state_dir, FILE_NAME)
 
@@ -80,3 +84,28 @@ class ToyStore(GeneratingStore, ProvingStore):
     def find_proving_key(self, access: KeyAccess) -> LoadedKey | None:
         key = self._read().get(access["key"])
         return LoadedKey(key.facts, key) if key else None
+
+    def inspect_rotation(
+        self, item: KeyItem, pending: PendingSwitch | None
+    ) -> tuple[StoredKey | None, StoredKey | None]:
+        stored = {location: StoredKey(location, key.facts) for location, key in self._read().items()}
+        return stored.get(item["key"]), stored.get(KeyLocation.of_item(item).locate_successor())
+
+    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+        stored = [StoredKey(location, key.facts) for location, key in self._read().items()]
+        return [key for key in stored if key.location == rotation.locate_predecessor(key.facts.key_id)]
+
+    def validate_rotated_key(self, rotation: Rotation, key: StoredKey) -> None:
+        key_file.validate_and_load(self._read()[key.location])
+
+    def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        keys = self._read()
+        keys[rotation.locate_predecessor(switch.old_key_id)] = keys[rotation.location]
+        keys[rotation.location] = keys.pop(rotation.successor_location)
+        self._write(keys)
+
+    def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: Permit) -> None:
+        keys = self._read()
+        old = keys.pop(key.location)
+        assert old.facts.key_id == permit.key_id
+        self._write(keys)

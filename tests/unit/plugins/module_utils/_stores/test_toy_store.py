@@ -59,6 +59,19 @@ def test_a_key_is_generated_certified_and_removed(bench: Bench) -> None:
     assert read_key_ids(bench) == {}
 
 
+def test_a_signing_key_is_rotated_and_the_old_one_destroyed(bench: Bench) -> None:
+    provision(bench)
+    old_key_id = read_key_ids(bench)[KEY]
+    options = {"keys": [declare(bench)], "key_owner": "owner", "key_ids": [old_key_id]}
+    assert bench.succeed("rotated_keys", **options)["changed"]
+
+    new_key_id = read_certified_key_id(bench)
+    assert new_key_id != old_key_id
+    assert read_key_ids(bench) == {KEY: new_key_id}
+    assert not bench.succeed("rotated_keys", **options)["changed"]
+    assert not provision(bench)["changed"]
+
+
 def test_an_unarchived_decryption_key_is_not_removed(bench: Bench) -> None:
     item = {"key": KEY, "usage": "key_agreement", "algorithm": "ec-p256"}
     bench.succeed("private_key", keys=[item])
