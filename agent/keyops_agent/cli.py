@@ -26,7 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
@@ -35,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     STEPS,
     Letter,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
@@ -453,7 +453,8 @@ def _choose_key_locations(path: Path, settings: dict[str, str], requested: Seque
         locations[kind] = settings.get(f"{kind}_key", str(path / f"{stem}.key"))
     locations.update(requested)
 
-    if not locations["encryption"] or not locations["signing"] or reference.is_token(locations["post_quantum"]):
+    is_post_quantum_key_on_card = KeyLocation.parse(locations["post_quantum"]).file is None
+    if not locations["encryption"] or not locations["signing"] or is_post_quantum_key_on_card:
         raise OptionError("--key: an agent needs an encryption and a signing key, and no card holds a post-quantum key")
     return {kind: location for kind, location in locations.items() if location}
 

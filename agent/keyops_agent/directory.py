@@ -19,11 +19,11 @@ import yaml
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 #: By kind of key, as the option names have it, the stem of its file names.
 KEY_KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
@@ -45,7 +45,7 @@ class AgentDirectory:
     @property
     def key_files(self) -> list[str]:
         """The paths of the agent's keys that are in files, and not on a smart card."""
-        return [key for key in self.keys.values() if not reference.is_token(key)]
+        return [key for key in self.keys.values() if KeyLocation.parse(key).file is not None]
 
     @property
     def key_ids(self) -> tuple[str, str]:
@@ -70,7 +70,7 @@ class AgentDirectory:
             options[f"{kind}_key"] = key
             if needs_pin(key):
                 options[f"{kind}_key_pin"] = pin
-            elif not reference.is_token(key):
+            elif KeyLocation.parse(key).capabilities.unlocked_by != "pin":
                 options[f"{kind}_key_passphrase"] = passphrase
         options["agent"] = self.name
         return cast(AgentKeyOptions, options)
@@ -78,7 +78,7 @@ class AgentDirectory:
 
 def needs_pin(key: str) -> bool:
     """Return whether a key is on a smart card, and its PKCS#11 URI does not name a file with the PIN."""
-    return reference.is_token(key) and "pin-source=" not in key
+    return KeyLocation.parse(key).needs_pin
 
 
 def read(path: Path) -> AgentDirectory:

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     agent_certificates as certificates_protocol,
 )
@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     agent_certificates,
     agent_post_quantum_key,
@@ -158,7 +159,7 @@ def _build_key_item(
     else:
         item["usage"] = "key_agreement"
 
-    if reference.is_token(agent_dir.keys[kind]):
+    if KeyLocation.parse(agent_dir.keys[kind]).capabilities.enforces_key_attributes:
         if kind == "signing":
             item["accept_findings"] = list(findings)
         else:

@@ -52,6 +52,7 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         result = run(task, self._declared)
         if any(item["format"] == "age" for item in task.params["generate"]):
-            # A fact, so that other hosts and later plays can read it without a further task on every host.
+            # A released result that only age keys have. It is a fact, so that other hosts and later plays can read it
+            # without a further task on every host.
             result["ansible_facts"] = {"keyops_age_recipients": result["archived"].get("recipients", {})}
         return result

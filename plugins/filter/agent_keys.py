@@ -65,7 +65,7 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def agent_keys(
@@ -104,13 +104,14 @@ def _choose_storage_options(purpose: Mapping[str, Any], secrets: Mapping[str, An
 
     ``purpose`` has the key's location and usage. The passphrase or PIN is taken from ``secrets``.
     """
-    if not is_token(purpose["key"]):
+    location = KeyLocation.parse(purpose["key"])
+    if location.capabilities.unlocked_by != "pin":
         if secrets.get("passphrase") is None:
             raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
         return {"passphrase": secrets["passphrase"]}
 
     options = {}
-    if "pin-source=" not in purpose["key"]:
+    if location.needs_pin:
         if secrets.get("pin") is None:
             # A PIN is too short to be a file's passphrase, so one prompt never serves for both.
             raise AnsibleFilterError(

@@ -49,6 +49,7 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
@@ -77,7 +78,8 @@ def card_certificates(
                 items.append(_build_item(export["dest"], export, certificate))
 
         for item in keys:
-            is_on_card = reference.is_token(str(item.get("key"))) and _identify_card(item["key"]) in cards
+            # Only a URI of a token can be the destination of an export in the format "token".
+            is_on_card = KeyLocation.parse(str(item.get("key"))).kind is TOKEN and _identify_card(item["key"]) in cards
             if is_on_card and _has_certificate(item, issuer):
                 items.append(_build_item(item["key"], item, issuers.get_certificate_path(item)))
     except (KeyopsError, KeyError, IndexError) as error:

@@ -62,8 +62,8 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
@@ -107,7 +107,8 @@ def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any],
     The location must be in ``declared`` (the inventory's keys by location), and must not be a PKCS#12 file.
     ``row`` is the key's result from the module key_archive_info.
     """
-    locations = [age_locations.get_file(revision["place"]) for revision in row["revisions"] if revision["host"] == host]
+    revisions = [revision for revision in row["revisions"] if revision["host"] == host]
+    locations = [KeyLocation.parse(revision["place"]).declared_key for revision in revisions]
     if locations and normalize_location(locations[-1]) in declared and not _PKCS12.search(locations[-1]):
         return locations[-1]
     return None

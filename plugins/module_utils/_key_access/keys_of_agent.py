@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_k
     PostQuantumKeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 _POST_QUANTUM_FILE_NAME = "post-quantum.key"
 
@@ -59,7 +60,7 @@ def get_post_quantum_loader(params: PostQuantumKeyOptions, other_option: str) ->
     by_name: Mapping[str, Any] = params  # the caller chooses the other option
     path = params["post_quantum_key"]
     passphrase = params["post_quantum_key_passphrase"]
-    if path is None and not reference.is_token(by_name[other_option]):
+    if path is None and KeyLocation.parse(by_name[other_option]).file is not None:
         other_path = reference.parse_path(by_name[other_option]).path
         default_path = os.path.join(os.path.dirname(other_path), _POST_QUANTUM_FILE_NAME)
         if os.path.lexists(default_path):

@@ -17,6 +17,7 @@ class Capabilities:
         can_answer_challenges: Whether a key that cannot sign can prove its possession to key_certificate.
         can_be_shared_by_hosts: Whether other hosts may use the very same key, so that destroying it affects them.
         enforces_key_attributes: Whether the store fixes at generation what a key may do: be archived, unwrap, or sign.
+        may_refuse_rotation: Whether some of its keys cannot be rotated, so that their certificates are renewed.
         protection: The value of the policy's rule ``protection`` that its keys satisfy.
         holds_key_history: Whether an item's location holds all of its keys, each under its key ID. Every key there
             after the first is then a predecessor, even if no rotation has replaced it.
@@ -28,6 +29,7 @@ class Capabilities:
     can_answer_challenges: bool = False
     can_be_shared_by_hosts: bool = False
     enforces_key_attributes: bool = False
+    may_refuse_rotation: bool = False
     protection: str = "file"
     holds_key_history: bool = False
     has_permissions: bool = False

@@ -149,7 +149,13 @@ FILE = _Files(
 AGE = _AgeIdentities("age", Capabilities(holds_key_history=True, has_permissions=True))
 TOKEN = _Tokens(
     "token",
-    Capabilities(can_be_shared_by_hosts=True, enforces_key_attributes=True, protection="token", unlocked_by="pin"),
+    Capabilities(
+        can_be_shared_by_hosts=True,
+        enforces_key_attributes=True,
+        may_refuse_rotation=True,
+        protection="token",
+        unlocked_by="pin",
+    ),
 )
 
 #: A location has the first kind that matches it. Tasks process kinds in this order too, since tokens refuse most often.
@@ -192,6 +198,16 @@ class KeyLocation:
     def file(self) -> str | None:
         """The path of the file that holds the key, or None if no file does."""
         return self.kind.get_file(self.text)
+
+    @property
+    def declared_key(self) -> str:
+        """The value of an item's option ``key`` that covers this location: an age identity has that of its file."""
+        return self.file or self.text
+
+    @property
+    def needs_pin(self) -> bool:
+        """Whether a PIN unlocks the key, and the location does not name a file with that PIN."""
+        return self.capabilities.unlocked_by == "pin" and "pin-source=" not in self.text
 
     @property
     def is_successor(self) -> bool:

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 
 try:
@@ -179,7 +180,7 @@ def _lacks_inputs_in_check_mode(task: HostTask[protocol.Options]) -> bool:
     params = task.params
     paths = _list_paths(params)
     inputs = [paths[f"{purpose}_request"] for purpose in _list_key_purposes(params)]
-    if not reference.is_token(params["signing_key"]):
+    if KeyLocation.parse(params["signing_key"]).file is not None:
         inputs.append(reference.parse_path(params["signing_key"]).path)
     return task.check_mode and any(safe_files.read_existing(path, MAX_KEY_FILE_SIZE) is None for path in inputs)
 

@@ -22,7 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
     handed_shares,
@@ -41,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
     TakenShare,
     sign_takeover,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -65,8 +65,8 @@ def _take_over_group(
 
     # Only the process that has logged in to a token can use it.
     decryption_keys = (task.params["encryption_key"], task.params["wrapping_key"])
-    on_token = any(key and reference.is_token(key) for key in decryption_keys)
-    processes = 1 if on_token else process_pool.count_processes()
+    needs_login = any(key and KeyLocation.parse(key).capabilities.unlocked_by == "pin" for key in decryption_keys)
+    processes = 1 if needs_login else process_pool.count_processes()
     return new_share_takeover.run(relay, revisions_by_key, keys, processes)
 
 

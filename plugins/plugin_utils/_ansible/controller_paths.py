@@ -16,15 +16,17 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
-#: A URI, or a pasted key or PIN. Its reader recognizes it, and keeps it out of messages.
-_NOT_A_PATH = re.compile(r"^\s*pkcs11:|^\w+://|pin-value=|-----|\n", re.IGNORECASE)
+#: A URL, or a pasted key or PIN. Its reader recognizes it, and keeps it out of messages.
+_NOT_A_PATH = re.compile(r"^\w+://|pin-value=|-----|\n", re.IGNORECASE)
 
 
 def resolve(path: str) -> str:
     """Return the absolute form of a path on the controller. An empty value or a URI is returned as it is."""
     path = os.path.expanduser(path)
-    if not path or os.path.isabs(path) or _NOT_A_PATH.search(path):
+    is_file = KeyLocation.parse(path.lstrip()).file is not None and not _NOT_A_PATH.search(path)
+    if not path or os.path.isabs(path) or not is_file:
         return path
     try:
         directory = Path.cwd()

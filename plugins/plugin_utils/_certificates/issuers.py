@@ -14,12 +14,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
-#: Not every token can rotate a key, so certificates of keys on tokens are renewed.
+#: When a certificate is renewed if its key's store may refuse a rotation, as some tokens do.
 _RENEW_DAYS = 30
 #: The suboptions of an item's ``request`` that key_certificate consumes.
 _CSR_OPTIONS = ("path", *SIGNING_CSR_CONTENT)
@@ -135,7 +135,7 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
         item["usage"] = key["usage"]
     if key.get("rotation_dir"):
         item["rotation_dir"] = key["rotation_dir"]
-    if is_token(str(key.get("key"))):  # a released default, which only tokens have
+    if KeyLocation.parse(str(key.get("key"))).capabilities.may_refuse_rotation:
         item["renew_days"] = _RENEW_DAYS
 
     # The role rotate adds these two members. Users cannot declare them, so they are not in DeclaredKey.

@@ -29,10 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultMoved,
     VaultRolledBack,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     confirmed_archives,
@@ -247,7 +247,7 @@ def _offer_waiver(removal: Removal) -> str:
     """Return the remedy that accepts the loss of a key."""
     option, value = ("old_keys", "expendable") if removal.is_due_predecessor else ("destroy_unarchived", "true")
     text = f"set {option}: {value} in its item to lose it permanently"
-    return offer(text, "set_option", key=age_locations.get_file(removal.key), option=option, value=value)
+    return offer(text, "set_option", key=KeyLocation.parse(removal.key).declared_key, option=option, value=value)
 
 
 def _offer_archiving(removal: Removal) -> str:

@@ -24,7 +24,7 @@
     path: "{{ item }}"
     state: directory
     mode: u+rwx
-  loop: "{{ __keyops_known.lost | map(attribute='key') | reject('search', '(?i)^pkcs11:') | map('dirname') | unique }}"
+  loop: "{{ __keyops_known.lost | map(attribute='key') | select('match', '/') | map('dirname') | unique }}"
 
 # The request looks at the host again, which replaces __keyops_known with the same facts.
 - name: Request all lost keys

@@ -5,7 +5,7 @@
 # The user manages a key on a token, and a certificate that is given as PEM text.
 - name: Prepare the requester's key and certificate files
   when:
-    - not keyops_requester_key.startswith('pkcs11:')
+    - not keyops_requester_key.lower().startswith('pkcs11:')
     - keyops_requester_certificate.startswith('/')
   block:
     - name: Look for the key

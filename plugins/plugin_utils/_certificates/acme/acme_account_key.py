@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 try:
     import josepy
@@ -32,7 +32,8 @@ _JWS_ALGORITHMS_BY_CURVE = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "
 
 def read(path: str, passphrase: str | None) -> tuple[Any, Any]:
     """Return the key in a file as a JWK, together with its JWS signature algorithm."""
-    if is_token(path) or "pkcs11:" in path:
+    # A URI after other text is refused too: it may contain a PIN, and the later messages quote the path.
+    if KeyLocation.parse(path).file is None or "pkcs11:" in path:
         raise OptionError("acme.account_key: keys on tokens are unsupported; name a key file on the controller")
     try:
         content = key_files.read_content(path)

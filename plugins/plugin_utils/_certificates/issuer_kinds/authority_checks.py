@@ -21,10 +21,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import CaKeyFacts, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
 
@@ -37,7 +37,7 @@ def check_ca(params: Options, is_on_controller: bool, decrypt: bool) -> Certific
             return None
         ca = ca_settings.load_ca(params)
         ca_settings.check_records(Records(params["records"], params["certificate"], ca.key_id), params)
-        if not reference.is_token(params["key"]):
+        if KeyLocation.parse(params["key"]).file is not None:
             _check_ca_key(params, ca, decrypt)
         ca.check_validity()
     except KeyopsError as error:

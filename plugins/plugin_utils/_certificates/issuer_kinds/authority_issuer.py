@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
@@ -119,7 +119,7 @@ class AuthorityIssuer(Issuer):
 
     def needs_tasks(self) -> bool:
         settings = issuer_settings.require_dictionary(self.settings)
-        return "host" in settings or is_token(str(settings.get("key")))
+        return "host" in settings or KeyLocation.parse(str(settings.get("key"))).file is None
 
     def find_revoking_module(self) -> str | None:
         return "revoked_certificates" if self.needs_tasks() else None

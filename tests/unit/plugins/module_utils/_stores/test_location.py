@@ -69,3 +69,17 @@ def test_tokens_come_first_and_results_keep_the_order_of_the_items():
     results = map_by_kind(["/a", "pkcs11:b", "/c"], lambda text: KeyLocation.parse(text).kind, work)
     assert batches == [["pkcs11:b"], ["/a", "/c"]]
     assert results == ["/A", "PKCS11:B", "/C"]
+
+
+@pytest.mark.parametrize(
+    ("text", "declared_key", "needs_pin"),
+    [
+        ("/etc/a.key", "/etc/a.key", False),
+        ("/etc/keys.txt#age-0123456789abcdef", "/etc/keys.txt", False),
+        ("PKCS11:object=a", "PKCS11:object=a", True),
+        ("pkcs11:object=a?pin-source=/etc/pin", "pkcs11:object=a?pin-source=/etc/pin", False),
+    ],
+)
+def test_a_location_determines_its_item_and_whether_a_pin_is_needed(text, declared_key, needs_pin):
+    parsed = KeyLocation.parse(text)
+    assert (parsed.declared_key, parsed.needs_pin) == (declared_key, needs_pin)
