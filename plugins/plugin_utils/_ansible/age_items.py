@@ -29,7 +29,7 @@ def check(item: Mapping[str, object]) -> None:
     """Raise OptionError if an item of ``keyops_keys``, or of a module's ``keys``, is an invalid one for age."""
     key = str(item.get("key"))
     if item.get("format") != "age" and not age_locations.is_identity(key):
-        return
+        return  # the released option format, and these refusals, exist only for age
     if reference.is_token(key):
         raise OptionError(f"format: an age identity is not on a token; {offer('give the path of a file', 'correct')}")
     for option, reason in _INAPPLICABLE.items():

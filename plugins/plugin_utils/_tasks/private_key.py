@@ -25,7 +25,7 @@ from dataclasses import replace
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
@@ -293,7 +293,8 @@ def _release_identities(
 
     Their file stays declared, so after a kill they would count as lost. Archiving notes one again that has remained.
     """
-    released = {key: "" for key in keys if age_locations.is_identity(key) and key in expected.on_host}
+    identities = [key for key in keys if KeyLocation.parse(key).capabilities.holds_key_history]
+    released = {key: "" for key in identities if key in expected.on_host}
     if not released or task.check_mode:
         return expected
     for warning in lost_keys.record_locations(task.vault, task.host, released, expected):

@@ -72,6 +72,20 @@ def test_a_signing_key_is_rotated_and_the_old_one_destroyed(bench: Bench) -> Non
     assert not provision(bench)["changed"]
 
 
+@pytest.mark.system
+def test_an_old_decryption_key_is_kept_until_it_is_declared_expendable(bench: Bench) -> None:
+    item = {"key": KEY, "usage": "key_agreement", "algorithm": "ec-p256", "archive": False}
+    bench.succeed("provisioned_keys", keys=[item], key_owner="owner")
+    old_key_id = read_key_ids(bench)[KEY]
+    bench.succeed("rotated_keys", keys=[item], key_owner="owner", key_ids=[old_key_id])
+    key_ids = read_key_ids(bench)
+    assert key_ids.pop(f"{KEY}.{old_key_id[:16]}") == old_key_id
+    assert key_ids[KEY] != old_key_id
+
+    bench.succeed("rotated_keys", keys=[{**item, "old_keys": "expendable"}], key_owner="owner", keep="0d")
+    assert read_key_ids(bench) == key_ids
+
+
 def test_an_unarchived_decryption_key_is_not_removed(bench: Bench) -> None:
     item = {"key": KEY, "usage": "key_agreement", "algorithm": "ec-p256"}
     bench.succeed("private_key", keys=[item])
