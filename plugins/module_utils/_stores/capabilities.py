@@ -22,6 +22,7 @@ class Capabilities:
         holds_key_history: Whether an item's location holds all of its keys, each under its key ID. Every key there
             after the first is then a predecessor, even if no rotation has replaced it.
         has_permissions: Whether a key has a mode, an owner and a group.
+        wraps_keys: Whether keys leave and enter only wrapped, so that a recovery request needs a key from the store.
         unlocked_by: The option of an item that unlocks its key, or None.
     """
 
@@ -33,4 +34,5 @@ class Capabilities:
     protection: str = "file"
     holds_key_history: bool = False
     has_permissions: bool = False
+    wraps_keys: bool = False
     unlocked_by: str | None = None

@@ -72,6 +72,10 @@ class StoreKind:
         """Return whether a location selects its key by name, so that it can select the key's successor later."""
         return True
 
+    def locate_key(self, text: str, key_id: str) -> str:
+        """Return the location at which the key with this ID is expected, once it has been found at ``text``."""
+        return text
+
     def locate_successor(self, text: str, rotation_dir: str | None) -> str:
         """Return the location at which a key's successor waits."""
         return self.with_name(text, build_successor_name(self.get_name(text)))
@@ -110,6 +114,9 @@ class _AgeIdentities(_Files):
 
     def get_file(self, text: str) -> str | None:
         return age_locations.get_file(text)
+
+    def locate_key(self, text: str, key_id: str) -> str:
+        return age_locations.locate(text, key_id)
 
     def locate_successor(self, text: str, rotation_dir: str | None) -> str:
         return super().locate_successor(age_locations.get_file(text), rotation_dir)
@@ -154,6 +161,7 @@ TOKEN = _Tokens(
         enforces_key_attributes=True,
         may_refuse_rotation=True,
         protection="token",
+        wraps_keys=True,
         unlocked_by="pin",
     ),
 )
@@ -219,6 +227,18 @@ class KeyLocation:
         """The location without the suffix of a successor or predecessor, if it has one."""
         name, count = _ROTATION_SUFFIX.subn("", self.kind.get_name(self.text))
         return self.kind.with_name(self.text, name) if count else self.text
+
+    @property
+    def with_lower_case_scheme(self) -> str:
+        """The location with its scheme, if it has one, in lower case. Case does not matter there (RFC 3986)."""
+        if self.file is not None:
+            return self.text
+        scheme, colon, rest = self.text.partition(":")
+        return scheme.lower() + colon + rest
+
+    def locate_key(self, key_id: str) -> str:
+        """Return the location at which the key with this ID is expected. It differs for each key of one file."""
+        return self.kind.locate_key(self.text, key_id)
 
     def locate_successor(self, rotation_dir: str | None = None) -> str:
         """Return the location at which this key's successor waits."""

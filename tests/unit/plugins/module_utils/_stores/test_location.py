@@ -83,3 +83,13 @@ def test_tokens_come_first_and_results_keep_the_order_of_the_items():
 def test_a_location_determines_its_item_and_whether_a_pin_is_needed(text, declared_key, needs_pin):
     parsed = KeyLocation.parse(text)
     assert (parsed.declared_key, parsed.needs_pin) == (declared_key, needs_pin)
+
+
+def test_only_a_scheme_is_written_in_lower_case() -> None:
+    assert KeyLocation.parse("PKCS11:token=Ops;object=A:B").with_lower_case_scheme == "pkcs11:token=Ops;object=A:B"
+    assert KeyLocation.parse("/Keys/A:B.key").with_lower_case_scheme == "/Keys/A:B.key"
+
+
+def test_each_key_of_a_file_has_its_own_location() -> None:
+    assert KeyLocation.parse("/keys.txt#age").locate_key("ab" * 32) == "/keys.txt#age-" + "ab" * 8
+    assert KeyLocation.parse("/mail.key").locate_key("ab" * 32) == "/mail.key"
