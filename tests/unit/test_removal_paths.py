@@ -93,7 +93,7 @@ SAFE = {
     "module_utils/_certification/webroot_challenges.py": {"publish": "ACME challenges", "withdraw": "ACME challenges"},
     "module_utils/_data_recovery/data_report.py": {"Report._record_states": STATE, "Report.remove_record": STATE},
     "module_utils/_data_recovery/single_outputs.py": {"write_outputs": DECRYPTED},
-    "module_utils/_export/export_tokens.py": {
+    "module_utils/_stores/tokens/export.py": {
         "DestinationTokens.write": "fragments, and the new copy of a key whose source still exists"
     },
     "module_utils/_tasks/key_export.py": {"_write": NO_KEY},
@@ -106,7 +106,7 @@ SAFE = {
         "TokenStorage._install_draft": STATE,
         "TokenStorage.find_existing_keys": FRAGMENT,
     },
-    "module_utils/_key_recovery/keys_into_tokens.py": {"TokenTargets.write": FRAGMENT, "_test_unwrapping": NEW_OBJECT},
+    "module_utils/_stores/tokens/installation.py": {"TokenTargets.write": FRAGMENT, "_test_unwrapping": NEW_OBJECT},
     "module_utils/_key_recovery/recovered_certificates.py": {
         "write": "refuses a file that holds anything but certificates of the key"
     },

@@ -73,7 +73,7 @@ def open_task_tokens(task: HostTask[Options]) -> Iterator[Any]:
         yield None
         return
     # Imported here, because keys in files need no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import sealing as keys_from_tokens
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     with keys_from_tokens.open_keys(items, state_dir, task.check_mode, task.presumes_keys) as token_keys:

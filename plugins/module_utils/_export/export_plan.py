@@ -82,7 +82,7 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
     Args:
         sources: The keys to export.
         history: The earlier exports to the destination.
-        tokens: The open tokens (export_tokens.py); used only for the format ``token``.
+        tokens: The open tokens (_stores/tokens/export.py); used only for the format ``token``.
 
     Raises:
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.

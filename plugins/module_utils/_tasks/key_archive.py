@@ -70,7 +70,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     further = None
     if any(item.get("format") for item in items):
         # Imported here: most hosts have no age identities.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import age_identities
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import sealing as age_identities
 
         further = age_identities.find(items, expected, state_dir)
         expected += further.incomplete

@@ -128,7 +128,7 @@ def _open_tokens(
         return contextlib.nullcontext()
 
     # Imported lazily, so that a host that only writes files loads no PKCS#11 code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_tokens
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import export as export_tokens
 
     return export_tokens.open_destinations(token_specs, None if task.check_mode else state_dir)
 

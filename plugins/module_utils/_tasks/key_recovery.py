@@ -54,7 +54,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
     disk_key_files,
     in_memory_recovery,
-    keys_into_age_files,
     recovered_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
@@ -65,9 +64,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import installation as keys_into_age_files
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import TokenTargets
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import TokenTargets
 
 
 @dataclass(frozen=True)
@@ -137,7 +137,9 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[T
         yield None
         return
     # Imported here, because a host whose keys go into files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+        installation as keys_into_tokens,
+    )
 
     with keys_into_tokens.open_targets(items, choose_lock_directory(state_dir, task.check_mode)) as tokens:
         yield tokens

@@ -49,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.token_request_key import TargetToken
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.request_key import TargetToken
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -135,7 +135,9 @@ def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Ta
         yield None
         return
     # Imported here, because a host whose keys go into files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import token_request_key
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+        request_key as token_request_key,
+    )
 
     with token_request_key.open_target_token(token_items, choose_lock_directory(state_dir, task.check_mode)) as token:
         yield token

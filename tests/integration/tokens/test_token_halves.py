@@ -39,10 +39,10 @@ print(json.dumps({}))
 _IS_BACK = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import installation
 asked = json.load(sys.stdin)
 try:
-    with keys_into_tokens.open_targets([asked["item"]], None) as places:
+    with installation.open_targets([asked["item"]], None) as places:
         told = places.has_key(asked["item"]["key_id"])
 except KeyopsError as error:
     told = type(error).__name__

@@ -16,8 +16,8 @@ from contextlib import contextmanager
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, OpenTokens
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import build_token_login
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import build_token_login
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 
 
