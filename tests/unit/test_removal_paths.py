@@ -106,7 +106,7 @@ SAFE = {
         "TokenStorage._install_draft": STATE,
         "TokenStorage.find_existing_keys": FRAGMENT,
     },
-    "module_utils/_stores/tokens/installation.py": {"TokenTargets.write": FRAGMENT, "_test_unwrapping": NEW_OBJECT},
+    "module_utils/_stores/tokens/installation.py": {"TokenTargets._write": FRAGMENT, "_test_unwrapping": NEW_OBJECT},
     "module_utils/_key_recovery/recovered_certificates.py": {
         "write": "refuses a file that holds anything but certificates of the key"
     },

@@ -5,17 +5,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keystore_passphrases import (
     KeystorePassphrases,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ArchiveRefusal,
@@ -26,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownUsageRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
@@ -51,7 +49,7 @@ class ExaminedKey:
         evidence: None if the key is lost, or if an earlier task would have generated it (check mode).
         usage: Set if the key may be archived.
         refusal: Set if the key may not be archived.
-        wrap_error: Why the token does not wrap the key again. The key has a receipt, so only the controller knows
+        wrap_error: Why the store does not wrap the key again. The key has a receipt, so only the controller knows
             whether that is needed.
         lost: Whether the key is missing although an archived key is expected at its location.
     """
@@ -65,25 +63,9 @@ class ExaminedKey:
     lost: bool = False
 
 
-@contextlib.contextmanager
-def open_task_tokens(task: HostTask[Options]) -> Iterator[Any]:
-    """Open the task's PKCS#11 tokens and yield an accessor for their keys, or None if all keys are in files."""
-    items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
-    if not items:
-        yield None
-        return
-    # Imported here, because keys in files need no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import sealing as keys_from_tokens
-
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    with keys_from_tokens.open_keys(items, state_dir, task.check_mode, task.presumes_keys) as token_keys:
-        yield token_keys
-
-
 def examine_keys(
     task: HostTask[Options],
-    reader: KeyReader,
-    token_keys: Any,
+    stores: OpenStores,
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
 ) -> tuple[list[ExaminedKey], list[str]]:
@@ -100,15 +82,14 @@ def examine_keys(
     optional_locations = expected_locations
     if task.presumes_keys:
         optional_locations = {item["key"] for item in items}
-    all_facts = keys_to_archive.read_public_facts(items, optional_locations, reader, token_keys)
+    all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
     keys_to_archive.check_duplicates(existing)
     subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
 
-    token_findings = token_keys.findings if token_keys else Findings()
+    in_stores = stores.collect_certificates()
     # Each call has only some of the keys, and these files may belong to the others.
-    opened = frozenset(reader.decrypted_digests).union(opened_before)
-    findings = Findings((*reader.certificates, *token_findings.certificates), opened=opened)
+    findings = Findings(in_stores.certificates, opened=in_stores.opened.union(opened_before))
     gathered = _gather_evidence(task.params, subjects, findings)
 
     evidence_with_receipts = zip(gathered.evidence, gathered.receipts)
@@ -116,11 +97,11 @@ def examine_keys(
     for item, facts in zip(items, all_facts):
         if facts:
             evidence, receipt = next(evidence_with_receipts)
-            examined.append(evaluate_key(item, evidence, receipt, token_keys))
+            examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
         else:
             examined.append(_evaluate_missing_key(item, item["key"] in expected_locations))
 
-    skipped = [*gathered.not_looked_at, *token_findings.not_looked_at]
+    skipped = [*gathered.not_looked_at, *in_stores.not_looked_at]
     warnings = [f"not examined for usage evidence: {text}" for text in skipped]
     return apply_refusals_to_copies(examined), warnings
 
@@ -175,29 +156,32 @@ def _require_absolute_paths(option: str, paths: list[str]) -> None:
 
 def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
     """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
-    path = ""
-    if not reference.is_token(item["key"]):
-        path = reference.parse_path_and_name(item["key"])[0]
+    path = reference.find_file(item["key"])
     named = evidences.read_named_certificates(item["certificates"])
     own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
     return evidences.KeyToExamine(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
 
 
-def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> ExaminedKey:
+def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None) -> ExaminedKey:
     """Return an existing key with its usage if ``evidence`` of its use allows archiving, or else with the reason."""
     try:
         usage = check_archivable(evidence)
     except ArchiveRefusal as refusal:
         return ExaminedKey(item, evidence, receipt, refusal=refusal)
-
-    try:
-        if evidence.facts.container == "token":
-            token_keys.require_wrappable(item)
-    except NotWrappable as refusal:
-        if receipt is None:
-            return ExaminedKey(item, evidence, refusal=refusal)
-        return ExaminedKey(item, evidence, receipt, usage=usage, wrap_error=refusal)
     return ExaminedKey(item, evidence, receipt, usage=usage)
+
+
+def _check_sealable(key: ExaminedKey, stores: OpenStores) -> ExaminedKey:
+    """Return the key, with the reason if it may be archived but its store does not release it."""
+    if key.refusal:
+        return key
+    try:
+        stores.get(key.item).require_sealable(key.item)
+    except NotWrappable as refusal:
+        if key.receipt is None:
+            return replace(key, usage=None, refusal=refusal)
+        return replace(key, wrap_error=refusal)
+    return key
 
 
 def _evaluate_missing_key(item: KeyItem, is_lost: bool) -> ExaminedKey:

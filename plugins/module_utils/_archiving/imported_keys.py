@@ -138,7 +138,7 @@ def _evaluate_key(key_reference: str, evidence: Evidence, receipt: Receipt | Non
     if evidence.own_certificates:
         usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
     item = keys_to_archive.build_default_item(key_reference)
-    examined = examined_keys.evaluate_key(item, replace(evidence, declared_usage=usage), receipt, None)
+    examined = examined_keys.evaluate_key(item, replace(evidence, declared_usage=usage), receipt)
 
     if not evidence.own_certificates and isinstance(examined.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused)):
         # The usual messages advise declaring a usage, which an import cannot do.

@@ -6,21 +6,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmUnavailable,
-    KeyNotFound,
     KeyUnreadable,
     OptionError,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+
+if TYPE_CHECKING:  # the controller uses this file, and opens no store
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores
 
 #: The maximum number of files that one message names.
 _MAX_REPORTED_FILES = 20
@@ -44,7 +44,7 @@ def build_default_item(key: str) -> KeyItem:
 
 
 def read_public_facts(
-    items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
+    items: list[KeyItem], optional_locations: Iterable[str], stores: OpenStores
 ) -> list[KeyFacts | None]:
     """Return each key's ID, algorithm and usage, or None for a missing key whose path or URI is optional.
 
@@ -57,7 +57,7 @@ def read_public_facts(
     errors: list[KeyUnreadable] = []
     for item in items:
         try:
-            facts.append(_read_key_facts(item, item["key"] in optional, reader, token_keys))
+            facts.append(stores.get(item).examine_key(item, item["key"] in optional))
         except KeyUnreadable as error:
             errors.append(error)
 
@@ -76,21 +76,9 @@ def read_public_facts(
     raise KeyUnreadable(message)
 
 
-def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
-    """Return a key's ID, algorithm and usage; if it is missing, None with ``missing_ok``, else raise KeyNotFound."""
-    if reference.is_token(item["key"]):
-        facts: KeyFacts | None = token_keys.facts(item, missing_ok)
-        return facts
-
-    if item["pin"] is not None:
-        raise OptionError(f"pin: {item['key']} is a key file, which may have a passphrase: give passphrase")
-    facts = reader.read_facts(age_locations.get_reference(item), item["passphrase"])
-    if facts is not None or missing_ok:
-        return facts
-    if reference.is_pkcs12(item["key"]):
-        raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
-    remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
-    raise KeyNotFound(f"{item['key']}: there is no key; {remedy}")
+def is_only_a_copy(container: str | None) -> bool:
+    """Return whether a key in this container is a copy, which may be repeated and is never expected to stay."""
+    return container == "pkcs12"  # a released value of the result ``container``
 
 
 def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
@@ -104,7 +92,7 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
         if first_item is item:
             continue
 
-        is_copy = facts.container == "pkcs12" and first_facts.container == "pkcs12"
+        is_copy = is_only_a_copy(facts.container) and is_only_a_copy(first_facts.container)
         has_same_options = (
             item["usage"] == first_item["usage"]
             and item["accept_declared_usage"] == first_item["accept_declared_usage"]
@@ -113,7 +101,7 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
         if not (is_copy and has_same_options):
             if is_copy:
                 remedy = offer("give both the same usage", "correct")
-            elif facts.container == "age":
+            elif KeyLocation.of_item(item).capabilities.has_several_keys_per_item:
                 remedy = offer("delete its line from one of the files", "correct")
             else:
                 remedy = offer("name it once", "remove_item", key=item["key"])

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, OtherKeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_rotation_base
 
 
 class KeystorePassphrases:
@@ -45,16 +46,12 @@ class KeystorePassphrases:
 
 def _list_base_paths(item: KeyItem | OtherKeyItem) -> set[str]:
     """Return the paths, with resolved directories, of an item's file, its link target and its ``rotation_dir`` name."""
-    # Imported here: few key directories have an encrypted PKCS#12 file.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-
     path = item["key"]
     if reference.is_pkcs12(path) and not os.path.lexists(path):
         path = path.rpartition("#")[0] or path  # the rest selects a key in the file
 
-    located = rotation_files.KeyPaths(key=path, certificate=None, rotation_dir=item.get("rotation_dir"))
     base_paths = {os.path.realpath(path)}
-    for base_path in (path, rotation_files.build_base_path(located, "key")):
+    for base_path in (path, build_rotation_base(path, item.get("rotation_dir"))):
         directory, name = os.path.split(base_path)
         base_paths.add(os.path.join(os.path.realpath(directory), name))
     return base_paths

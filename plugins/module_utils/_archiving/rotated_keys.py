@@ -9,27 +9,22 @@ A predecessor never fails the task: one that cannot be examined is named in a wa
 from __future__ import annotations
 
 import os
-import re
-from collections.abc import Collection, Iterator
-from dataclasses import replace
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
     ExaminedKey,
     examine_keys,
-    open_task_tokens,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import (
+    OpenStores,
+    StoreOpener,
+    open_stores,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-)
-
-_PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
 
 def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
@@ -45,106 +40,52 @@ def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> 
     }
 
 
-def examine_predecessors(
-    task: HostTask[Options], listed_key_ids: Collection[str]
-) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
-    """Find old keys left by rotation, except ``listed_key_ids``, and evaluate whether they may be archived.
+@dataclass
+class Predecessors:
+    """The items of old keys, each with the index of the current key in ``keys``."""
 
-    Return each with the index of the current key in ``keys``, and warnings.
-    """
-    finder = _PredecessorFinder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
-    indexes = []
-    old_items = []
-    for index, item in enumerate(task.params["keys"]):
-        for old_item in finder.find(item):
-            indexes.append(index)
-            old_items.append(old_item)
-    if not old_items:
-        return [], finder.warnings
-
-    subtask = replace(task, params={**task.params, "keys": old_items})
-    # A predecessor on a token is known only from a rotation note, and may no longer exist.
-    expected = [item["key"] for item in old_items]
-    try:
-        with open_task_tokens(subtask) as token_keys:
-            examined, _warnings = examine_keys(subtask, finder.reader, token_keys, expected=expected)
-    except KeyopsError as error:
-        warning = f"{len(old_items)} old key(s) are not archived to the current groups: {error}"
-        return [], [*finder.warnings, warning]
-
-    existing = [(index, key) for index, key in zip(indexes, examined) if key.evidence]
-    return existing, finder.warnings
+    items: list[tuple[int, KeyItem]] = field(default_factory=list, repr=False)
+    warnings: list[str] = field(default_factory=list)
 
 
-class _PredecessorFinder:
-    """Finds the predecessors of one item after another. Each directory is read once, and each key returned once."""
-
-    def __init__(self, state_dir: str, listed_key_ids: Collection[str]) -> None:
-        """Prepare to find keys that rotation has replaced, except those in ``listed_key_ids``."""
-        self.reader = KeyReader()
-        self.warnings: list[str] = []
-        self._state_dir = state_dir
-        self._known_key_ids = set(listed_key_ids)
-        self._directories: dict[str, dict[str, list[str]]] = {}
-
-    def find(self, item: KeyItem) -> Iterator[KeyItem]:
-        """Yield an item of ``keys`` for each older key that rotations of this key have left."""
-        if reference.is_pkcs12(item["key"]) or item.get("format"):
-            return
+def find_predecessors(items: Sequence[KeyItem], stores: OpenStores, listed_key_ids: Collection[str]) -> Predecessors:
+    """Find the old keys that rotations of these keys have left, each once, except ``listed_key_ids``."""
+    found = Predecessors()
+    known_key_ids = set(listed_key_ids)
+    for index, item in enumerate(items):
         try:
-            if reference.is_token(item["key"]):
-                old_keys = list(self._find_on_token(item))
-            else:
-                old_keys = list(self._find_in_files(item))
+            old_keys = list(stores.get(item).examine_predecessors(item, found.warnings))
         except (KeyopsError, OSError) as error:
-            self.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
-            return
+            found.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
+            continue
 
         for key, key_id in old_keys:
-            if key_id in self._known_key_ids:
-                continue
-            self._known_key_ids.add(key_id)
-            yield build_predecessor_item(item, key, _find_old_certificate(item, key_id))
+            if key_id not in known_key_ids:
+                known_key_ids.add(key_id)
+                found.items.append((index, build_predecessor_item(item, key, _find_old_certificate(item, key_id))))
+    return found
 
-    def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        """Yield the URI and key ID of each older key that this host recorded when rotating this token key."""
-        # Imported here, because keys in files need no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
-        label = reference.parse(item["key"]).uri.label
-        for key_id in replaced_keys.read(self._state_dir, item["key"]):
-            yield uri.rename(item["key"], build_predecessor_name(label, key_id)), key_id
+def examine_predecessors(
+    task: HostTask[Options], found: Predecessors, open_store: StoreOpener
+) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
+    """Evaluate whether the old keys may be archived. Return those that exist, with their indexes, and warnings."""
+    old_items = [item for _index, item in found.items]
+    if not old_items:
+        return [], found.warnings
 
-    def _find_in_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        """Yield the path and key ID of each key that rotation left next to this key or in its ``rotation_dir``."""
-        stems = [os.path.normpath(item["key"])]
-        rotation_stem = rotation_files.build_base_path(item, "key")
-        if rotation_stem not in stems:
-            stems.append(rotation_stem)
+    subtask = replace(task, params={**task.params, "keys": old_items})
+    # A store may know a predecessor only from a rotation note, so it may no longer exist.
+    expected = [item["key"] for item in old_items]
+    try:
+        with open_stores(subtask, open_store) as stores:
+            examined, _warnings = examine_keys(subtask, stores, expected=expected)
+    except KeyopsError as error:
+        warning = f"{len(old_items)} old key(s) are not archived to the current groups: {error}"
+        return [], [*found.warnings, warning]
 
-        for stem in stems:
-            for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
-                try:
-                    facts = self.reader.read_facts(path, item["passphrase"])
-                except KeyopsError as error:
-                    self.warnings.append(f"an old key is not archived to the current groups: {error}")
-                    continue
-                if facts is not None and path == build_predecessor_name(stem, facts.key_id):
-                    yield path, facts.key_id
-
-    def _list_directory(self, directory: str) -> dict[str, list[str]]:
-        """Return a directory's files with a key ID suffix (old, rotated keys), by their path without that suffix."""
-        if directory in self._directories:
-            return self._directories[directory]
-
-        by_stem: dict[str, list[str]] = {}
-        if os.path.isdir(directory):
-            for name in sorted(os.listdir(directory)):
-                if match := _PREDECESSOR_NAME.fullmatch(name):
-                    stem = os.path.join(directory, match[1])
-                    by_stem.setdefault(stem, []).append(os.path.join(directory, name))
-        self._directories[directory] = by_stem
-        return by_stem
+    existing = [(index, key) for (index, _item), key in zip(found.items, examined) if key.evidence]
+    return existing, found.warnings
 
 
 def _find_old_certificate(item: KeyItem, key_id: str) -> str | None:

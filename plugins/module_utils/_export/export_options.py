@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_exp
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as sealing_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -138,11 +139,14 @@ def _read_spec(item: ExportItem) -> ExportSpec:
     if not item["keys"]:
         raise OptionError("keys: name at least one key")
     for key in item["keys"]:
-        if reference.is_token(key["key"]):
+        location = KeyLocation.parse(key["key"])
+        if location.capabilities.wraps_keys:
             raise KeyReferenceError(
                 "key: a key on a token never leaves it in plaintext, so it cannot be exported; archive it, and "
                 "recover it into the other token"
             )
+        if location.file is None:
+            raise location.kind.explain_unsupported("exported")
     _check_windows_provider(item)
     if item["format"] == "token":
         return _read_token_spec(item)
@@ -175,7 +179,8 @@ def _read_token_spec(item: ExportItem) -> ExportSpec:
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
             raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
-    if not reference.is_token(item["dest"]) or len(item["keys"]) != 1:
+    # The released value ``format: token`` names a kind of store.
+    if KeyLocation.parse(item["dest"]).kind is not TOKEN or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     reference.parse(item["dest"])
     return ExportSpec(item, item["dest"], "token", PROFILES["modern"], HMAC)

@@ -5,26 +5,61 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, WrongKeyRecovered
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    recovered_certificates,
+    recovered_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import RecoveredKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
-def is_present(path: str, key_id: str) -> bool:
-    """Return whether the file has this disk key, or False if it is missing. Raise KeyExists for any other content."""
-    existing = safe_files.read_existing(path)
-    if existing is None:
-        return False
-    if key_id_of_private_key(disk_key.derive_key_object(existing.content)) != key_id:
-        remedy = offer("move it away, and run again", "move_file", path=path)
-        raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten; {remedy}")
-    return True
+class DiskKeyFiles(InstallingStore):
+    """The items of ``keys`` that are disk keys. Their records identify them, since their locations are any paths."""
+
+    def is_installed(self, item: KeyItem, new_directory: str) -> bool:
+        """Return whether the file has this disk key, or False if it is missing; raise KeyExists for other content."""
+        path, _entry = reference.parse_path_and_name(item["key"])
+        key_id = item["key_id"]
+        existing = safe_files.read_existing(path)
+        if existing is None:
+            recovered_certificates.check_target(path, item, new_directory)
+            return False
+        if key_id_of_private_key(disk_key.derive_key_object(existing.content)) != key_id:
+            remedy = offer("move it away, and run again", "move_file", path=path)
+            raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten; {remedy}")
+        return True
+
+    def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
+        """Decrypt a key, and verify the disk key in it before any key is written."""
+        recovered = super().prepare_installation(key_id, pending, relay)
+        _read_text(recovered.key)
+        return recovered
+
+    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+        """Write each disk key to a new file that only its owner can read."""
+        files = []
+        for key in keys:
+            path = reference.find_file(key.item["key"])
+            files.append(
+                safe_files.NewFile(path, _read_text(key.plaintext), 0o600, key.item["owner"], key.item["group"])
+            )
+        recovered_files.write_new(files)
+        return []
 
 
-def read_text(key: PrivateKey | None) -> bytes:
+def _read_text(key: PrivateKey | None) -> bytes:
     """Return the disk key inside a recovered key, after verifying its hash."""
     text = disk_key.extract(key.pkcs8) if key else None
     if text is None:

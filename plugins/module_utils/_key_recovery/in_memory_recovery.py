@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
     KeysRequest,
@@ -37,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
     revisions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -130,15 +130,14 @@ def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
 def require_matching_request(pending: pending_requests.PendingRecovery | None, params: key_recovery.Options) -> None:
     """Raise RequestMismatch if the task's keys differ from those in this host's request to recover archived keys.
 
-    Each target token must be the one that the request names. With the option ``into`` (a directory to recover to),
+    Each target other than a file must be the one that the request names. With the option ``into`` (a directory to recover to),
     the task must list every requested key. Without a request (``pending`` is None), nothing is checked. Call this
     before a PKCS#11 library is loaded or a key is decrypted.
     """
     if pending is None:
         return
     items = params["keys"] or []
-    token_items = [item for item in items if reference.is_token(item["key"])]
-    require_requested_locations(pending, token_items)
+    require_requested_locations(pending, [item for item in items if not _is_in_file(item)])
 
     listed = {item["key_id"] for item in items}
     omitted = [key_id for key_id in pending.request.key_ids if key_id not in listed]
@@ -152,16 +151,21 @@ def require_matching_request(pending: pending_requests.PendingRecovery | None, p
 def require_requested_locations(pending: pending_requests.PendingRecovery, items: list[key_recovery.KeyItem]) -> None:
     """Raise RequestMismatch if a key would be recovered to another path or token than the recovery agents approved.
 
-    If the recovery request names no destination for a key, any file is allowed, but no token.
+    If the recovery request names no destination for a key, any file is allowed, but no other store.
     """
     for item in items:
         requested = pending.request.get_destination(item["key_id"])
         location = item["key"]
-        if requested != location and (requested or reference.is_token(location)):
+        is_requested = requests.spell_destination(requested) == requests.spell_destination(location)
+        if not is_requested and (requested or not _is_in_file(item)):
             raise RequestMismatch(
                 f"{location}: the recovery request that the agents saw sends key {item['key_id'][:16]}... to "
                 f"{requested or 'a file'}; recover it there, or create a new request"
             )
+
+
+def _is_in_file(item: key_recovery.KeyItem) -> bool:
+    return KeyLocation.parse(item["key"]).file is not None
 
 
 def list_unrecorded_keys(state_dir: str, request_id: str, recovered_ids: set[str]) -> list[str]:

@@ -6,7 +6,7 @@
 - ``certificates_path`` gets all certificates in the key's archive records, newest first, and keeps those that it
   already has. If it contains anything but certificates of its key, it is refused before anything is written.
 - ``certificate`` is the file that services read. It gets the newest certificate, unless it exists. If it is the key's
-  own file, key_recovery.py writes key and certificate at once.
+  own file, its store writes key and certificate at once.
 """
 
 from __future__ import annotations

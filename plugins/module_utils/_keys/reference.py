@@ -15,7 +15,7 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, TOKEN
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, TOKEN, KeyLocation
 
 #: A PKCS#12 file, and optionally the name of one of its keys.
 _PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
@@ -80,6 +80,12 @@ def parse_path_and_name(text: str) -> tuple[str, str]:
     if not pkcs12_match:
         return parse_path(age_locations.get_file(text)).path, ""
     return parse_path(pkcs12_match[1]).path, pkcs12_match[2] or ""
+
+
+def find_file(text: str) -> str:
+    """Return the validated path of the file that holds a key, or "" if its store has no files."""
+    file = KeyLocation.parse(text).file
+    return "" if file is None else parse_path_and_name(file)[0]
 
 
 def is_pkcs12(text: str) -> bool:

@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
     check_reason,
     since,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 
 _HASHES = ("sha256", "sha1")
 
@@ -86,7 +87,7 @@ class RecoveryRequest(Statement):
 
     def is_for_token(self, key_id: str) -> bool:
         """Return whether a key is to be recovered to a PKCS#11 token rather than to a file."""
-        return self.get_destination(key_id).startswith("pkcs11:")
+        return _denotes_token(self.get_destination(key_id))
 
     def choose_version(self) -> int:
         """Return the format version: 3 with an ML-KEM key, 2 with destinations for the keys, and otherwise 1."""
@@ -126,7 +127,7 @@ class RecoveryRequest(Statement):
             if location:
                 check_name(location, "a key location", max_length=1000)
 
-        uses_token = any(location.startswith("pkcs11:") for location in self.places)
+        uses_token = any(_denotes_token(location) for location in self.places)
         if uses_token != bool(self.token_key):
             raise FormatError(
                 "request: a token's ephemeral key is required for recovery to a token, and forbidden otherwise"
@@ -137,6 +138,19 @@ class RecoveryRequest(Statement):
 
         if version == 3 and not self.post_quantum_key:
             raise FormatError("request: its version requires an ML-KEM key, but the key is empty")
+
+
+def spell_destination(location: str) -> str:
+    """Return a key location as a new recovery request states it."""
+    return KeyLocation.parse(location).with_lower_case_scheme
+
+
+def _denotes_token(destination: str) -> bool:
+    """Return whether agents release a key's session key to the request's token.
+
+    In this signed format only the lower-case scheme does. Agents who approve ``PKCS11:`` approve it as a file.
+    """
+    return KeyLocation.parse(destination).kind is TOKEN and destination == spell_destination(destination)
 
 
 def check_displayable(reason: str, host: str) -> None:

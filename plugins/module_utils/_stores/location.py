@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
 
@@ -83,6 +84,10 @@ class StoreKind:
     def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
         """Return the location at which a replaced key is kept."""
         return self.with_name(text, build_predecessor_name(self.get_name(text), key_id))
+
+    def explain_unsupported(self, operation: str) -> KeyReferenceError:
+        """Return the error for an operation that the store lacks, such as "archived"."""
+        return KeyReferenceError(f"key: a key in a {self.name} store cannot be {operation}; use another kind of store")
 
 
 class _Files(StoreKind):

@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KINDS, StoreKind
 
@@ -43,5 +42,5 @@ def open_store(kind: StoreKind, context: StoreContext, protocol: type, operation
     """
     store = _STORES[kind](context)
     if not isinstance(store, protocol):
-        raise KeyReferenceError(f"key: a key in a {kind.name} store cannot be {operation}; use another kind of store")
+        raise kind.explain_unsupported(operation)
     return store

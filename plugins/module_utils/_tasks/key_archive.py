@@ -21,18 +21,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
     ExaminedKey,
     examine_keys,
-    open_task_tokens,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keys_to_archive import is_only_a_copy
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import open_stores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     SigningAttributeRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.sealing import open_store
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
     explicit_usage,
@@ -48,12 +50,14 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         # Imported here, so that a host whose keys are all archived loads no sealing code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
 
-        return key_sealing.run(task)
+        with open_stores(task, open_store) as stores:
+            return key_sealing.run(task, stores)
     if task.step == protocol.PROVE.name:
         # Imported here, because few tasks have a key that signs.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
 
-        return refused_signing_keys.run(task)
+        with open_stores(task, open_store) as stores:
+            return refused_signing_keys.run(task, stores)
     return new_receipts.store_receipts(task)
 
 
@@ -62,52 +66,54 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     items = task.params["keys"]
-    may_be_lost = [item["key"] for item in items if item.get("format") or not os.path.exists(item["key"])]
+    # Only the location of a key that has a file to itself is an existing path.
+    may_be_lost = [item["key"] for item in items if not os.path.exists(KeyLocation.of_item(item).text)]
     expected_by_receipts = _receipts.read_expected_keys(state_dir, may_be_lost)
     expected = [*request.get("belongs", ()), *expected_by_receipts]
 
-    all_items = list(items)
-    further = None
-    if any(item.get("format") for item in items):
-        # Imported here: most hosts have no age identities.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import sealing as age_identities
+    found = None
+    with open_stores(task, open_store) as stores:
+        further = [stores.get(item).examine_further_keys(item, expected) for item in items]
+        further_indexes: dict[str, int] = {}
+        for index, keys in enumerate(further):
+            further_indexes.update(dict.fromkeys(keys.locations, index))
+            if keys.is_incomplete:
+                expected.append(items[index]["key"])
+        further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in further_indexes.items()]
 
-        further = age_identities.find(items, expected, state_dir)
-        expected += further.incomplete
-        for location, index in further.indexes.items():
-            all_items.append({**items[index], "key": location})
+        extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
+        examined, warnings = examine_keys(extended_task, stores, expected=expected)
+        opened = stores.collect_certificates().opened
+        if task.params["predecessors"]:
+            # Imported here: few tasks ask for predecessors.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 
-    reader = KeyReader()
-    with open_task_tokens(task) as token_keys:
-        extended_task = replace(task, params={**task.params, "keys": all_items})
-        examined, warnings = examine_keys(extended_task, reader, token_keys, expected=expected)
+            key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
+            found = rotated_keys.find_predecessors(items, stores, key_ids)
     if not task.check_mode:
         _relocate_receipts(state_dir, examined)
 
     predecessors: list[tuple[int, ExaminedKey]] = []
-    if task.params["predecessors"]:
-        key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
-        # Imported here: few tasks ask for predecessors.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
-
-        predecessors, problems = rotated_keys.examine_predecessors(task, key_ids)
+    if found:
+        predecessors, problems = rotated_keys.examine_predecessors(task, found, open_store)
         warnings += problems
+    for keys in further:
+        warnings += keys.warnings
 
     old_keys = [key for _index, key in predecessors]
     relay = describe_evidence(examined + old_keys)
-    relay["opened"] = sorted(reader.decrypted_digests)
+    relay["opened"] = sorted(opened)
     relay["receipted"] = expected_by_receipts
     relay["predecessors"] = [
         protocol.Predecessor(index=index, certificate=key.item["certificate"], row=build_facts_row(key))
         for index, key in predecessors
     ]
+    relay["identities"] = []
     rows = [build_facts_row(key) for key in examined]
-    if further:
-        warnings += further.warnings
-        relay["identities"] = []
-        for row in rows[len(items) :]:
-            entries = relay["predecessors"] if row["key"] in further.replaced else relay["identities"]
-            entries.append(protocol.Predecessor(index=further.indexes[row["key"]], certificate=None, row=row))
+    for row in rows[len(items) :]:
+        index = further_indexes[row["key"]]
+        entries = relay["predecessors"] if row["key"] in further[index].replaced else relay["identities"]
+        entries.append(protocol.Predecessor(index=index, certificate=None, row=row))
     return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
 
 
@@ -118,10 +124,8 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
     """
     locations = []
     for key in examined:
-        if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12":
-            location = key.item["key"]
-            if key.evidence.facts.container == "age":
-                location = age_locations.locate(location, key.evidence.facts.key_id)
+        if key.evidence and not key.refusal and not is_only_a_copy(key.evidence.facts.container):
+            location = KeyLocation.of_item(key.item).locate_key(key.evidence.facts.key_id)
             locations.append((key.receipt, location))
     _receipts.update_locations(state_dir, locations)
 

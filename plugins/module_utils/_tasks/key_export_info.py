@@ -11,6 +11,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports, 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -46,7 +47,7 @@ def _find_key_id(path: str, dest: str, state_dir: str) -> str | None:
 
     Return None if the host has recorded no export to ``dest``, or the last one did not include that file.
     """
-    if not reference.is_token(dest):
+    if KeyLocation.parse(dest).file is not None:
         dest = reference.parse_path(dest).path
     history = _exports.read(state_dir, dest)
     if not history:

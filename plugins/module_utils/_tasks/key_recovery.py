@@ -22,73 +22,54 @@ When all keys are recovered, it removes the ephemeral key. It also removes the e
 from __future__ import annotations
 
 import contextlib
-import functools
-from collections.abc import Iterator
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
     FormatError,
     FrozenRefused,
-    KeyExists,
     KeyopsError,
     KeyUnreadable,
     OptionError,
     RecoveryError,
-    WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    check_new_passphrase,
-    choose_lock_directory,
-    load_validated,
-    read_facts,
-    read_mode,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
-    disk_key_files,
     in_memory_recovery,
     recovered_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.disk_key_files import DiskKeyFiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LAYER_KEY, KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LAYER_KEY
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import installation as keys_into_age_files
-
-if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import TokenTargets
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KINDS, KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_store
 
 
 @dataclass(frozen=True)
 class _KeyTarget:
-    """A validated item of ``keys``.
+    """A validated item of ``keys``, and its store.
 
     Attributes:
-        path: The key file to write; empty if the key is recovered into a token.
+        path: The file that holds the key; empty if the store has no files.
         present: Whether the key is already at its location.
     """
 
     key_id: str
     path: str
     options: protocol.KeyItem = field(repr=False)
-    present: bool = False
-    is_disk_key: bool = False
-
-    @property
-    def is_age(self) -> bool:
-        """Whether the key goes into an age identity file."""
-        return self.options.get("format") == "age"
+    store: InstallingStore = field(repr=False)
+    present: bool
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -102,11 +83,20 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step == LAYER_KEY.name:
         return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
 
-    for item in _list_items(task):
+    items = _list_items(task)
+    for item in items:
         _check_options(item)
     in_memory_recovery.require_matching_request(pending_requests.find(state_dir, request_id), task.params)
-    with _open_tokens(task, state_dir) as tokens:
-        return _run_step(task, state_dir, tokens)
+    new_directory = recovered_certificates.find_missing_directory(task.params["into"])
+    _require_unique(items)
+
+    with contextlib.ExitStack() as stack:
+        stores = _open_stores(task, state_dir, stack)
+        targets = [_inspect_target(item, stores[item["key_id"]], new_directory) for item in items]  # 1
+        if task.step == protocol.CLOSE.name:
+            _close_request(state_dir, request_id, targets)
+            return FlowResult(False, [])
+        return _recover(task, state_dir, targets, new_directory)
 
 
 def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
@@ -118,66 +108,42 @@ def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
 
 
 def _check_options(item: protocol.KeyItem) -> None:
-    """Raise OptionError if a key to recover into a token has an option for files, or the other way round."""
-    inapplicable: dict[str, object]
-    if reference.is_token(item["key"]):
-        inapplicable = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
-    else:
-        inapplicable = {"pin": item["pin"], "extractable": item["extractable"]}
-    for option, value in inapplicable.items():
-        if value:
+    """Raise OptionError if a key has an option that does not apply to its store."""
+    capabilities = KeyLocation.of_item(item).capabilities
+    applies = {
+        "passphrase": capabilities.unlocked_by == "passphrase",
+        "owner": capabilities.has_permissions,
+        "group": capabilities.has_permissions,
+        "pin": capabilities.unlocked_by == "pin",
+        "extractable": capabilities.wraps_keys,
+    }
+    for option, is_applicable in applies.items():
+        if item.get(option) and not is_applicable:
             raise OptionError(f"{option}: it does not apply to {item['key']}; leave it out")
 
 
-@contextlib.contextmanager
-def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TokenTargets | None]:
-    """Log in to the tokens that keys are recovered into; yield None if all keys go into files."""
-    items = [item for item in _list_items(task) if reference.is_token(item["key"])]
-    if not items:
-        yield None
-        return
-    # Imported here, because a host whose keys go into files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
-        installation as keys_into_tokens,
-    )
-
-    with keys_into_tokens.open_targets(items, choose_lock_directory(state_dir, task.check_mode)) as tokens:
-        yield tokens
+def _open_stores(
+    task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack
+) -> dict[str, InstallingStore]:
+    """Open the destinations of the task's keys, and return them by key ID."""
+    disk_key_ids = task.read_relay(protocol.CLOSE)["disk_key_ids"]  # the relay of RECOVER extends it
+    stores: dict[str, InstallingStore] = dict.fromkeys(disk_key_ids, DiskKeyFiles())
+    other_items = [item for item in _list_items(task) if item["key_id"] not in stores]
+    for kind, items in group_by_kind(other_items, lambda item: KeyLocation.of_item(item).kind).items():
+        store = open_store(kind, StoreContext(items, state_dir, task.check_mode, stack))
+        stores.update({item["key_id"]: store for item in items})
+    return stores
 
 
-def _require_tokens(tokens: TokenTargets | None) -> TokenTargets:
-    """Return ``tokens``, asserting that it is not None; the PKCS#11 tokens are open if a key is recovered into one."""
-    if tokens is None:
-        raise AssertionError("the tokens are open whenever a key goes into one")
-    return tokens
-
-
-def _run_step(task: HostTask[protocol.Options], state_dir: str, tokens: TokenTargets | None) -> AnyFlowResult:
-    """Inspect the destination of each key, and then recover the missing keys or close the recovery request."""
-    new_directory = recovered_certificates.find_missing_directory(task.params["into"])
-    items = _require_unique(_list_items(task))
-    is_closing = task.step == protocol.CLOSE.name
-    relay = task.read_relay(protocol.CLOSE) if is_closing else task.read_relay(protocol.RECOVER)
-    targets = []
-    for item in items:  # 1
-        if item["key_id"] in relay["disk_key_ids"]:
-            targets.append(_inspect_disk_target(item, new_directory))
-        else:
-            targets.append(_inspect_target(item, tokens, new_directory))
-
-    if is_closing:
-        recovered_ids = {target.key_id for target in targets if target.present}
-        _close_request(state_dir, task.params["request_id"], recovered_ids, tokens)
-        return FlowResult(False, [])
-    return _recover(task, state_dir, targets, new_directory, tokens)
+def _inspect_target(item: protocol.KeyItem, store: InstallingStore, new_directory: str) -> _KeyTarget:
+    """Check whether a key is already at its location. ``new_directory`` is yet to be created, or empty."""
+    key_id = check_id(item["key_id"], "key_id")
+    path = reference.find_file(item["key"])
+    return _KeyTarget(key_id, path, item, store, store.is_installed(item, new_directory))
 
 
 def _recover(
-    task: HostTask[protocol.Options],
-    state_dir: str,
-    targets: list[_KeyTarget],
-    new_directory: str,
-    tokens: TokenTargets | None,
+    task: HostTask[protocol.Options], state_dir: str, targets: list[_KeyTarget], new_directory: str
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
     """Decrypt the archived keys that are missing, write them with their certificates, and report on each key.
 
@@ -195,26 +161,21 @@ def _recover(
     refused: dict[str, KeyopsError] = {}
     missing = [target for target in targets if not target.present]
     if missing:
-        recovered, refused = _decrypt_missing_keys(state_dir, task, missing, tokens)
+        recovered, refused = _decrypt_missing_keys(state_dir, task, missing)
     if refused and len(refused) == len(targets):
         raise next(iter(refused.values()))
     for key_id in refused:
         certificates[key_id] = recovered_certificates.CertificatePlan()
 
     to_write = [target for target in missing if target.key_id in recovered]
+    warnings = []
     if not task.check_mode:
-        expected = [target for target in to_write if not target.is_disk_key]
+        expected = [target for target in to_write if target.key_id not in relay["disk_key_ids"]]
         receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in expected]
         _write_receipts(state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
         if new_directory:
             safe_files.create_private_directory(new_directory)
-        _write_key_files([target for target in to_write if target.path and not target.is_age], recovered, certificates)
-        identities = [target.options for target in to_write if target.is_age]
-        if identities:
-            keys_into_age_files.write(identities, recovered, relay["in_use"])
-        for target in to_write:
-            if not target.path:
-                _require_tokens(tokens).write(target.key_id)
+        warnings = _install(to_write, recovered, certificates, relay["in_use"])
         recovered_certificates.write(certificates)
 
     recovered_ids = {target.key_id for target in targets} - set(refused)
@@ -223,13 +184,33 @@ def _recover(
     for target in targets:
         key_id = target.key_id
         rows.append(_build_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id)))
-    warnings = tokens.warnings if tokens else []
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
     reply = protocol.RecoverReply(unclosed=unclosed)
     if relay.get("describe_files"):
         reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
     return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings)
+
+
+def _install(
+    targets: list[_KeyTarget],
+    recovered: Mapping[str, approved_keys.RecoveredKey],
+    certificates: Mapping[str, recovered_certificates.CertificatePlan],
+    in_use: Collection[str],
+) -> list[str]:
+    """Hand each store its recovered keys, and return the warnings."""
+    # The stores that refuse most often come last, so that the other keys are back by then.
+    ordered = sorted(targets, key=lambda target: -KINDS.index(KeyLocation.of_item(target.options).kind))
+    keys_by_store: dict[InstallingStore, list[KeyToInstall]] = {}
+    for target in ordered:
+        key_id = target.key_id
+        key = KeyToInstall(target.options, recovered[key_id], certificates[key_id].archived, key_id in in_use)
+        keys_by_store.setdefault(target.store, []).append(key)
+
+    warnings = []
+    for store, keys in keys_by_store.items():
+        warnings += store.install(keys)
+    return warnings
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
@@ -251,7 +232,7 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list
 
 
 def _decrypt_missing_keys(
-    state_dir: str, task: HostTask[protocol.Options], missing: list[_KeyTarget], tokens: TokenTargets | None
+    state_dir: str, task: HostTask[protocol.Options], missing: list[_KeyTarget]
 ) -> tuple[dict[str, approved_keys.RecoveredKey], dict[str, KeyopsError]]:
     """Decrypt the archived keys that the host lacks; return the keys, and the errors of the others, both by key ID."""
     key_ids = [target.key_id for target in missing]
@@ -263,139 +244,24 @@ def _decrypt_missing_keys(
     refused: dict[str, KeyopsError] = {}
     for target in missing:
         try:
-            recovered[target.key_id] = _decrypt_key(target, pending, relay, tokens)  # 3, 4
+            recovered[target.key_id] = target.store.prepare_installation(target.key_id, pending, relay)  # 3, 4
         except (RecoveryError, FrozenRefused, FormatError, KeyUnreadable) as error:
             refused[target.key_id] = error
     return recovered, refused
 
 
 def _get_location(item: protocol.KeyItem) -> str:
-    """Return where a key will be. The identities of one age identity file have different locations."""
-    return age_locations.locate(item["key"], item["key_id"]) if item.get("format") == "age" else item["key"]
+    """Return where a key will be. The keys of one file have different locations."""
+    return KeyLocation.of_item(item).locate_key(item["key_id"])
 
 
-def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
-    """Return the items; raise OptionError if a key ID or a key file is named twice."""
-    # Several keys may have the same token URI: without a label, each gets the one that it had.
-    paths = [_get_location(item) for item in items if not reference.is_token(item["key"])]
+def _require_unique(items: list[protocol.KeyItem]) -> None:
+    """Raise OptionError if a key ID or a location is named twice."""
+    # A store that unwraps keys can give each the name that it had, so several may have the same URI.
+    locations = [_get_location(item) for item in items if not KeyLocation.of_item(item).capabilities.wraps_keys]
     key_ids = {item["key_id"] for item in items}
-    if len(set(paths)) != len(paths) or len(key_ids) != len(items):
+    if len(set(locations)) != len(locations) or len(key_ids) != len(items):
         raise OptionError("keys: a key ID or a key reference is named twice")
-    return items
-
-
-def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_directory: str) -> _KeyTarget:
-    """Validate the options of one key to recover, and check whether the key is already in its target file or token.
-
-    ``new_directory`` is a target directory that is yet to be created, or empty.
-    """
-    key_id = check_id(item["key_id"], "key_id")
-    if reference.is_token(item["key"]):
-        return _KeyTarget(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
-
-    path, _entry = reference.parse_path_and_name(item["key"])
-    if reference.is_pkcs12(item["key"]):
-        raise OptionError(
-            f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "
-            "it to PKCS#12 with key_export"
-        )
-    check_new_passphrase(item["passphrase"])
-    read_mode(item["mode"])
-
-    existing = None
-    if item.get("format") != "age":
-        existing = _validate_existing_key(path, item["passphrase"])
-    elif keys_into_age_files.is_present(item):
-        return _KeyTarget(key_id, path, item, present=True)
-    if existing is None:
-        _mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
-        recovered_certificates.check_target(path, item, new_directory)
-        return _KeyTarget(key_id, path, item)
-    if existing.key_id != key_id:
-        remedy = offer("give another path", "correct")
-        raise KeyExists(
-            f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; {remedy}. "
-            "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
-        )
-    return _KeyTarget(key_id, path, item, present=True)
-
-
-def _inspect_disk_target(item: protocol.KeyItem, new_directory: str) -> _KeyTarget:
-    """Check whether a disk key is already in its file, or else that the file can be created."""
-    path, _entry = reference.parse_path_and_name(item["key"])
-    present = disk_key_files.is_present(path, item["key_id"])
-    if not present:
-        recovered_certificates.check_target(path, item, new_directory)
-    return _KeyTarget(item["key_id"], path, item, present=present, is_disk_key=True)
-
-
-def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:
-    """Validate the private key in a file and return its public facts, or None if the file does not exist.
-
-    Raises:
-        KeyUnreadable: The key is damaged. Even if its public key is intact, the archived key is still needed.
-    """
-    try:
-        existing = read_facts(path, passphrase)
-        if existing is not None:
-            load_validated(path, passphrase)
-        return existing
-    except (WrongPassphrase, AlgorithmUnavailable):
-        raise
-    except KeyUnreadable as error:
-        raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
-
-
-def _decrypt_key(
-    target: _KeyTarget, pending: pending_requests.PendingRecovery, relay: KeysRequest, tokens: TokenTargets | None
-) -> approved_keys.RecoveredKey:
-    """Decrypt one archived private key with the recovery agents' secret shares, which ``relay`` contains.
-
-    The shares are encrypted to the ephemeral key in ``pending``, the host's recovery request. If the key is to be
-    stored on a PKCS#11 token, it is also verified there as a session object.
-    """
-    if target.path:
-        recovered = in_memory_recovery.recover_key(target.key_id, pending, relay)
-        if target.is_disk_key:
-            disk_key_files.read_text(recovered.key)  # verified before any key is written, and in check mode
-        return recovered
-
-    tokens = _require_tokens(tokens)
-    verify_in_token = functools.partial(tokens.verify_wrapped_key, target.key_id, pending.request)
-    recovered = in_memory_recovery.recover_key(target.key_id, pending, relay, verify_in_token)
-    if recovered.key is not None:  # it was archived from a file
-        tokens.wrap_and_verify_key(target.key_id, pending.request, recovered.key, recovered.record)
-    return recovered
-
-
-def _write_key_files(
-    targets: list[_KeyTarget],
-    recovered_keys: dict[str, approved_keys.RecoveredKey],
-    certificates: dict[str, recovered_certificates.CertificatePlan],
-) -> None:
-    """Write each recovered private key to a new PEM file, with its key usage embedded. No file is overwritten."""
-    files = []
-    for target in targets:
-        options = target.options
-        recovered = recovered_keys[target.key_id]
-        if recovered.key is None:
-            raise AssertionError("a key that stays wrapped goes into a token")
-        if target.is_disk_key:
-            text = disk_key_files.read_text(recovered.key)
-            files.append(safe_files.NewFile(target.path, text, 0o600, options["owner"], options["group"]))
-            continue
-        key = key_file.bind_usage(recovered.key, recovered.record.usage)
-        content = key_file.serialize(key, options["passphrase"])
-        if key_bundles.is_requested(options):
-            newest_certificate = certificates[target.key_id].archived[:1]
-            content = key_bundles.replace_contents(content, content, newest_certificate, options["passphrase"])
-        mode = read_mode(options["mode"])
-        files.append(safe_files.NewFile(target.path, content, mode, options["owner"], options["group"]))
-
-    were_created = safe_files.write_new(files)
-    for target, was_created in zip(targets, were_created):
-        if not was_created:  # another process has written the file since step 1; it is left untouched
-            raise KeyExists(f"{target.path} was written by another process meanwhile: {offer('run again', 'repeat')}")
 
 
 def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Receipt:
@@ -407,25 +273,24 @@ def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Rece
     return Receipt(revision.key_id, revision.usage, revision.sealed_key, head["number"], head["digest"])
 
 
-def _close_request(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenTargets | None) -> None:
+def _close_request(state_dir: str, request_id: str, targets: list[_KeyTarget]) -> None:
     """Note the recovered keys in the host's stored request to recover keys, and delete it once all are recovered.
 
     Its ephemeral private keys are deleted with it. Those of expired requests are deleted in any case.
     """
-    token_key = None
+    completed = None
     pending = pending_requests.find(state_dir, request_id)
     if pending is not None:
-        all_recovered = set(pending.recovered) | recovered_ids
+        all_recovered = {*pending.recovered, *(target.key_id for target in targets if target.present)}
         if all_recovered.issuperset(pending.request.key_ids):
-            token_key = pending.request.token_key
-            if tokens:
-                tokens.remove_ephemeral_keys(token_key)
-            pending_requests.remove(state_dir, request_id)
+            completed = pending.request
         else:
             pending_requests.save(state_dir, replace(pending, recovered=tuple(sorted(all_recovered))))
 
-    if tokens and token_key is None:
-        tokens.remove_ephemeral_keys(None)
+    for store in dict.fromkeys(target.store for target in targets):
+        store.finish_installation(completed)
+    if completed:
+        pending_requests.remove(state_dir, request_id)
     pending_requests.remove_expired(state_dir, times.now())
 
 

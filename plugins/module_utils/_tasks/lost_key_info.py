@@ -13,10 +13,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Al
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as inspection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 
 
@@ -78,7 +78,7 @@ def _build_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectR
     ``row`` is the result of private_key_info for it. The private key in a file is also loaded, to detect damage.
     """
     problem = row["error"]["message"] if row["error"] else None
-    if row["key_id"] and not problem and not reference.is_token(item["key"]):
+    if row["key_id"] and not problem and KeyLocation.parse(item["key"]).file:
         try:
             KeyReader().load_validated(item["key"], item["passphrase"])
         except KeyopsError as error:

@@ -6,7 +6,7 @@
 1. Remove the ephemeral keys of expired requests.
 2. Reuse a pending request for the same keys, owner, reason and requester, so that a second run requests nothing new.
 3. Otherwise generate an ephemeral key (EC P-384), and store it in the state directory before the request leaves the
-   host. If keys go into a token, the token generates a second one (token_request_key.py). An ephemeral ML-KEM key comes
+   host. If keys go into a token, the token generates a second one (request_key.py). An ephemeral ML-KEM key comes
    from the controller, because this host may lack ML-KEM. It is stored here, because the controller may be gone by the
    time of the recovery.
 """
@@ -17,7 +17,6 @@ import contextlib
 import secrets
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -33,13 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import UnwrappingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
     check_can_sign,
@@ -47,9 +46,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-
-if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.request_key import TargetToken
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_destination
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -76,7 +75,7 @@ def _check_algorithms(task: HostTask[protocol.Options]) -> None:
     for item in task.params["keys"] or []:
         algorithm = algorithms.get(item["key_id"], "")
         subject = f"key {item['key_id'][:16]}..."
-        if item["key"] and reference.is_token(item["key"]):
+        if _get_location(item).capabilities.wraps_keys:
             post_quantum.refuse_on_token(algorithm, subject)
         try:
             post_quantum.require_library(algorithm, subject)
@@ -96,7 +95,7 @@ def _create_or_reuse_request(
     lock_directory = choose_lock_directory(state_dir, task.check_mode)
     # The target token is opened first, so that its lock is taken before any library enumerates its tokens.
     with (
-        _open_token(task, state_dir) as token,
+        _open_destinations(task, state_dir) as token,
         personal_keys.open_keys(params, ("signing_key",), lock_directory) as (signing_key,),
     ):
         certificate = _read_requester_certificate(params["signing_certificate"], signing_key)
@@ -116,31 +115,28 @@ def _create_or_reuse_request(
     return _build_result(existing, signer_id, False, state_dir, expiry_warnings)
 
 
+def _get_location(item: protocol.KeyItem) -> KeyLocation:
+    """Return a key's destination. A key that has none goes into a file."""
+    return KeyLocation.parse(item["key"] or "")
+
+
 @contextlib.contextmanager
-def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TargetToken | None]:
-    """Validate the destinations of the keys to recover, and log in to their PKCS#11 token.
-
-    Yield the token, or None if all keys go into files.
-    """
-    token_items = []
-    for item in task.params["keys"] or []:
-        if item["key"] and reference.is_token(item["key"]):
-            token_items.append(TokenItem(key_id=item["key_id"], key=item["key"], pin=item["pin"]))
-            continue
-        if item["key"]:
-            reference.parse_path(item["key"])
-        if item["pin"] is not None:
+def _open_destinations(task: HostTask[protocol.Options], state_dir: str) -> Iterator[UnwrappingStore | None]:
+    """Validate the destinations of the keys to recover, and yield the store that unwraps its keys, if there is one."""
+    items = task.params["keys"] or []
+    for item in items:
+        location = _get_location(item)
+        if location.file:
+            reference.parse_path(location.text)
+        if item["pin"] is not None and location.capabilities.unlocked_by != "pin":
             raise OptionError(f"pin: key {item['key_id'][:16]}... is recovered into a file, not a token; leave it out")
-    if not token_items:
-        yield None
-        return
-    # Imported here, because a host whose keys go into files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
-        request_key as token_request_key,
-    )
 
-    with token_request_key.open_target_token(token_items, choose_lock_directory(state_dir, task.check_mode)) as token:
-        yield token
+    with contextlib.ExitStack() as stack:
+        unwrapping = None
+        for kind, group in group_by_kind(items, lambda item: _get_location(item).kind).items():
+            context = StoreContext(group, state_dir, task.check_mode, stack)
+            unwrapping = open_destination(kind, context) or unwrapping
+        yield unwrapping
 
 
 def _build_unsigned_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
@@ -148,7 +144,7 @@ def _build_unsigned_request(params: protocol.Options, host: str, certificate: by
     locations_by_key = {}
     for item in params["keys"] or []:
         key_id = check_id(item["key_id"], "key_id")
-        locations_by_key[key_id] = item["key"] or ""
+        locations_by_key[key_id] = requests.spell_destination(item["key"] or "")
     key_ids = tuple(sorted(locations_by_key))
     locations: tuple[str, ...] = ()
     if any(locations_by_key.values()):
@@ -179,7 +175,7 @@ def _build_unsigned_request(params: protocol.Options, host: str, certificate: by
 
 
 def _find_equivalent_request(
-    state_dir: str, desired: RecoveryRequest, token: TargetToken | None
+    state_dir: str, desired: RecoveryRequest, token: UnwrappingStore | None
 ) -> pending_requests.PendingRecovery | None:
     """Return an unexpired pending recovery request that is equivalent to ``desired``, or None."""
     now = times.now()
@@ -193,13 +189,16 @@ def _find_equivalent_request(
 
 
 def _is_equivalent(first: RecoveryRequest, second: RecoveryRequest) -> bool:
-    """Return whether two recovery requests have the same keys, owner, host, reason, targets and requester."""
+    """Return whether two recovery requests have the same keys, owner, host, reason, targets and requester.
+
+    The first may be from an earlier release, which spelled its targets as the user had.
+    """
     return (
         first.key_ids == second.key_ids
         and first.key_owner == second.key_owner
         and first.host == second.host
         and first.reason == second.reason
-        and first.places == second.places
+        and tuple(map(requests.spell_destination, first.places)) == second.places
         and first.requester_certificate == second.requester_certificate
     )
 
@@ -221,7 +220,7 @@ def _create_request(
     state_dir: str,
     desired: RecoveryRequest,
     signing_key: object,
-    token: TargetToken | None,
+    token: UnwrappingStore | None,
     post_quantum_pair: protocol.PostQuantumKeyPair | None,
 ) -> pending_requests.PendingRecovery:
     """Generate the ephemeral keys, sign the recovery request, and store it in the state directory."""

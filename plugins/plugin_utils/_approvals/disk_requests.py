@@ -22,9 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -158,8 +158,8 @@ def describe_next_steps(key: DiskKey, path: str) -> str:
 
 
 def require_file(key: DiskKey, destination: str | None) -> None:
-    """Raise OptionError unless a disk key has an explicit destination that is not a token."""
-    if not destination or reference.is_token(destination):
+    """Raise OptionError unless a disk key has an explicit destination that is a file."""
+    if not destination or KeyLocation.parse(destination).file is None:
         remedy = offer(_HOW_TO_REQUEST.format(key.key_id[:16]), "correct")
         raise OptionError(f"keys: the key of {key.description} is recovered only to a file that you name; {remedy}")
 

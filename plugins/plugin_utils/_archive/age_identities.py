@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
@@ -58,10 +58,10 @@ def find_recipient(revisions: Iterable[Record]) -> str | None:
 
 def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
     """Return ``age`` if a key is to be recovered as an identity. A successor waits in a PEM file."""
-    key = item["key"]
-    if age_locations.is_identity(age_locations.get_reference(item)):
+    location = KeyLocation.of_item(item)
+    if location.kind is AGE:
         return "age"
-    if item["passphrase"] or reference.is_token(key) or key.endswith(".next"):
+    if item["passphrase"] or location.file is None or location.is_successor:
         return None
     return "age" if any(age_locations.is_identity(record.place) for record in revisions) else None
 

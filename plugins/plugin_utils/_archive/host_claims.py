@@ -10,8 +10,10 @@ added to the signing register with a proof of possession. For any other key, the
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -86,5 +88,5 @@ def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
 
 def _is_successor(location: str, key: str) -> bool:
     """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
-    name_in_rotation_dir = "_".join(key.split("/")[-2:])
-    return location.replace(".next", "") == key or location.endswith(f"/{name_in_rotation_dir}.next")
+    rotation_dirs = (None, os.path.dirname(location))
+    return any(KeyLocation.parse(key).locate_successor(directory) == normalize(location) for directory in rotation_dirs)

@@ -25,10 +25,11 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
@@ -188,9 +189,7 @@ def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
             continue
         if is_disk(revision.place):  # no file is expected
             continue
-        location = normalize(revision.place)
-        if age_locations.is_identity(location):
-            location = age_locations.locate(location, revision.key_id)
+        location = KeyLocation.parse(normalize(revision.place)).locate_key(revision.key_id)
         host_and_location = (revision.host, location)
         newest = latest.get(host_and_location)
         if newest is None or (revision.created, revision.number) > (newest.created, newest.number):

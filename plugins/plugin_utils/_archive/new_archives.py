@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keys_to_archive import is_only_a_copy
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import (
-    age_locations,
     canonical,
     paths,
     record,
@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedShare,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
@@ -129,14 +130,13 @@ def build_revision_with_certificates(item: KeyItem, decision: ArchiveDecision) -
 
 def _choose_recorded_location(item: KeyItem, row: FactsRow) -> str:
     """Return a record's ``place``. That of an age identity states its format, and whether it is the one in use."""
-    return item["place"] or age_locations.get_reference({"key": row["key"], "format": item.get("format")})
+    return item["place"] or KeyLocation.of_item({"key": row["key"], "format": item.get("format")}).text
 
 
 def get_location(row: FactsRow) -> str:
     """Return the location at which an existing key is expected once it is archived."""
-    if row["container"] == "age":
-        return age_locations.locate(row["key"], str(row["key_id"]))
-    return row["key"]
+    location = KeyLocation.of_item({"key": row["key"], "format": row["container"]})  # a format names its container
+    return location.locate_key(str(row["key_id"]))
 
 
 def _validate_record(new_record: Record) -> Record:
@@ -155,7 +155,7 @@ def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
 
 def can_be_lost(row: FactsRow) -> bool:
     """Return whether a key must stay at its location. A PKCS#12 file is only a copy, and a disk key has no file."""
-    return row["container"] not in ("pkcs12", "luks")
+    return not is_only_a_copy(row["container"]) and row["container"] != "luks"
 
 
 def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:

@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -92,13 +91,13 @@ def find_obstacles(
 
     Args:
         leaving: The hosts that give the keys up.
-        keys: The key IDs by location. Key files are ignored.
+        keys: The key IDs by location. Keys that hosts cannot share are ignored.
     """
-    on_tokens = {location: key_id for location, key_id in keys.items() if reference.is_token(location)}
-    if vault is None or not on_tokens:
+    shareable = {location: key_id for location, key_id in keys.items() if token_users.may_be_shared(location)}
+    if vault is None or not shareable:
         return {}
-    banned = bans.find(vault, on_tokens.values())
-    guarded = {location: key_id for location, key_id in on_tokens.items() if key_id not in banned}
+    banned = bans.find(vault, shareable.values())
+    guarded = {location: key_id for location, key_id in shareable.items() if key_id not in banned}
     if not guarded:
         return {}
 

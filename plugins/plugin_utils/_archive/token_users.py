@@ -17,9 +17,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_successor_name,
+    KeyLocation,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_holders,
@@ -105,13 +104,14 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
     return users
 
 
+def may_be_shared(location: str) -> bool:
+    """Return whether other hosts may use the very key at a location, as on a token."""
+    return KeyLocation.parse(location).capabilities.may_be_shared
+
+
 def _is_tracked(location: str) -> bool:
-    """Return whether a key location is on a token, and is not that of a successor."""
-    if not reference.is_token(location):
-        return False
-    attributes = location.partition("?")[0].partition(":")[2].split(";")
-    suffix = build_successor_name("")
-    return not any(attribute.startswith("object=") and attribute.endswith(suffix) for attribute in attributes)
+    """Return whether hosts may share a key location, and it is not that of a successor."""
+    return may_be_shared(location) and not KeyLocation.parse(location).is_successor
 
 
 def _list_unrecorded(keys: Mapping[str, str], recorded: Collection[str]) -> set[str]:
@@ -128,7 +128,7 @@ def _read_registered(vault: Vault, key_ids: Collection[str]) -> dict[str, KeyIds
     registered: dict[str, KeyIdsByLocation] = {}
     for key_id, host in signing_register.read_hosts(vault, key_ids).items():
         location = signing_register.find_location(vault, key_id)
-        if reference.is_token(location):
+        if may_be_shared(location):
             registered.setdefault(host, {})[location] = key_id
     return registered
 

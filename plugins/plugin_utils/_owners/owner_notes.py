@@ -15,12 +15,13 @@ from dataclasses import dataclass
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Appended to a location for a key that a rotation has generated for it.
-SUCCESSOR_SUFFIX = ".next"
+#: Appended to a location for a key that a rotation has generated for it. In these notes, it follows a whole URI too.
+SUCCESSOR_SUFFIX = build_successor_name("")
 _FORMAT = "keyops-key-owner/1"
 _MEMBERS = ("key_id", "host", "key", "key_owner")
 

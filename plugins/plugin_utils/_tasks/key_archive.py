@@ -54,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
@@ -185,7 +186,9 @@ def run(
     warnings += refusal_warnings
     refused = _list_refused(decisions[:listed_count])
     must_fail = bool(refused) and params["on_refusal"] == "fail"
-    if must_fail and any(decision.row["container"] != "age" for decision in refused):
+    # A refused key does not keep the other keys of its file out of the archive.
+    refused_locations = [KeyLocation.of_item(task.params["keys"][decision.index]) for decision in refused]
+    if must_fail and not all(location.capabilities.has_several_keys_per_item for location in refused_locations):
         return {**archive_results.build_refused_result(decisions, refused), "warnings": warnings}
     if refused and not owners and not must_fail:
         warnings.append(archive_results.describe_skipped(refused))
@@ -201,7 +204,7 @@ def run(
         warnings += _record_locations(task, decisions, vault_facts, expected)  # 7
 
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
-    if any(row["container"] == "age" for row in rows):
+    if any(row["container"] == "age" for row in rows):  # only then does the released result have this member
         result["recipients"] = age_identities.list_recipients(task.vault, decisions, written)
     if must_fail:
         return result | archive_results.describe_refused_identities(refused)

@@ -181,7 +181,7 @@ def _prepare_identities(
     for item in items:
         revisions = records.list_valid(contents.revisions[item["key_id"]])
         item["format"] = age_identities.choose_format(item, revisions)
-        if item["format"] != "age":
+        if item["format"] != "age":  # a released option, with rules of its own
             continue
         age_items.check(item)
         if revisions and revisions[-1].algorithm != "x25519":

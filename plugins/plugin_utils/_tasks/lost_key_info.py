@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
@@ -133,7 +134,7 @@ def _require_no_mistyped_item(
     archived key. ``expected`` has the locations of the host's archived keys.
     """
     locations = {location_notes.normalize(destination) for destination in destinations}
-    locations = {location for location in locations if not age_locations.is_identity(location)}  # never encrypted
+    locations = {location for location in locations if KeyLocation.parse(location).capabilities.unlocked_by}
     without_item = sorted(locations.intersection(expected).difference(items_by_location))
     without_key = [path for path, item in items_by_location.items() if item["passphrase"] and path not in expected]
     if not without_item or not without_key:
@@ -229,7 +230,7 @@ def _inspect_host(
     if from_receipts and requested is None:
         locations = [*locations, *from_receipts]
         reply = inspect_locations(locations)
-    elif any(map(age_locations.is_identity, from_receipts)):
+    elif any(KeyLocation.parse(location).capabilities.has_several_keys_per_item for location in from_receipts):
         locations = _expand_identity_files(declared, expected | from_receipts)
         reply = inspect_locations(locations)
     return {**expected, **from_receipts}, locations, reply
@@ -280,9 +281,7 @@ def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, lis
     for revision in records.iterate_all_valid(vault):
         if revision.host != host:
             continue
-        location = location_notes.normalize(revision.place)
-        if age_locations.is_identity(location):
-            location = age_locations.locate(location, revision.key_id)
+        location = KeyLocation.parse(location_notes.normalize(revision.place)).locate_key(revision.key_id)
         if location in locations or age_locations.get_file(location) in locations:
             times_by_location.setdefault(location, {})[revision.key_id] = revision.created
 

@@ -37,13 +37,15 @@ print(json.dumps({}))
 """
 
 _IS_BACK = """
-import json, sys
+import contextlib, json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import installation
 asked = json.load(sys.stdin)
 try:
-    with installation.open_targets([asked["item"]], None) as places:
-        told = places.has_key(asked["item"]["key_id"])
+    with contextlib.ExitStack() as stack:
+        places = installation.TokenTargets(StoreContext([asked["item"]], "/nonexistent", True, stack))
+        told = places.is_installed(asked["item"], "")
 except KeyopsError as error:
     told = type(error).__name__
 print(json.dumps({"told": told}))

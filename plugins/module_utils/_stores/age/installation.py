@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
@@ -15,47 +15,50 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     choose_next_protection,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    recovered_certificates,
+    recovered_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import RecoveredKey
 
 
-def is_present(item: KeyItem) -> bool:
-    """Return whether the item's file has its identity; raise an error if it has not, and cannot take it."""
-    location = age_locations.locate(item["key"], item["key_id"])
-    if age_locations.is_identity(item["key"]) and item["key"] != location:
-        raise OptionError(f"keys: {item['key']} is not the location of this identity; give the path of the file")
-    file = age_files.read(location)
-    if file.find(location):
-        return True
-    if file.file:
-        file.check_writable()
-    return False
+class IdentityTargets(InstallingStore):
+    """The items of ``keys`` that are recovered into age identity files."""
+
+    def is_installed(self, item: KeyItem, new_directory: str) -> bool:
+        """Return whether the item's file has its identity; raise an error if it has not, and cannot take it."""
+        path = recovered_files.read_path(item)
+        location = age_locations.locate(item["key"], item["key_id"])
+        if age_locations.is_identity(item["key"]) and item["key"] != location:
+            raise OptionError(f"keys: {item['key']} is not the location of this identity; give the path of the file")
+        file = age_files.read(location)
+        if file.find(location):
+            return True
+        if file.file:
+            file.check_writable()
+        recovered_certificates.check_target(path, item, new_directory)
+        return False
+
+    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+        """Add the identities that were in use at the top of their files, and the others at the end."""
+        keys_by_path: dict[str, list[KeyToInstall]] = {}
+        for key in sorted(keys, key=_rank, reverse=True):
+            keys_by_path.setdefault(age_locations.get_file(key.item["key"]), []).append(key)
+
+        for path, file_keys in keys_by_path.items():
+            file = age_files.read(path)
+            # Another run may have added some.
+            missing = [key for key in file_keys if not file.find(age_locations.locate(path, key.item["key_id"]))]
+            first = [key.plaintext for key in missing if key.is_in_use]
+            last = [key.plaintext for key in missing if not key.is_in_use]
+            file.add(first, last, _choose_protection(file, file_keys[0].item))
+        return []
 
 
-def write(items: Sequence[KeyItem], recovered: Mapping[str, RecoveredKey], in_use: Collection[str]) -> None:
-    """Add the identities whose IDs are ``in_use`` at the top of their files, and the others at the end."""
-
-    def rank(item: KeyItem) -> tuple[bool, str]:
-        record = recovered[item["key_id"]].record
-        return record.place.endswith(age_locations.FIRST), record.created
-
-    items_by_path: dict[str, list[KeyItem]] = {}
-    for item in sorted(items, key=rank, reverse=True):
-        items_by_path.setdefault(age_locations.get_file(item["key"]), []).append(item)
-
-    for path, file_items in items_by_path.items():
-        file = age_files.read(path)
-        first: list[PrivateKey] = []
-        last: list[PrivateKey] = []
-        for item in file_items:
-            key = recovered[item["key_id"]].key
-            if key is None:
-                raise AssertionError("a key that stays wrapped goes into a token")
-            if not file.find(age_locations.locate(path, item["key_id"])):  # another run may have added it
-                keys = first if item["key_id"] in in_use else last
-                keys.append(key)
-        file.add(first, last, _choose_protection(file, file_items[0]))
+def _rank(key: KeyToInstall) -> tuple[bool, str]:
+    record = key.recovered.record
+    return record.place.endswith(age_locations.FIRST), record.created
 
 
 def _choose_protection(file: age_files.IdentityFile, item: KeyItem) -> safe_files.Protection:

@@ -1,47 +1,44 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""List the identities that key_archive examines in addition to the first one of each age identity file."""
+"""Read and seal age identities. An item names a file, and all identities in it are archived."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import FurtherKeys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.sealing import KeyFiles
 
 
-@dataclass
-class FurtherIdentities:
-    """The identities after the first, and the lost ones.
+class IdentityFiles(KeyFiles):
+    """The age identity files of one call. A single identity is read and sealed like a key file."""
 
-    Attributes:
-        indexes: By location, the index of the file's item.
-        replaced: The locations of those that a rotation has replaced, which are predecessors.
-        incomplete: The ``key`` of each item whose file has lost an identity.
-    """
+    def __init__(self, context: StoreContext) -> None:
+        super().__init__()
+        self._state_dir = context.state_dir
+        # Without the option format, the items are locations of single identities.
+        self._has_whole_files = any(item.get("format") for item in context.items)
 
-    indexes: dict[str, int] = field(default_factory=dict)
-    replaced: set[str] = field(default_factory=set)
-    incomplete: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-
-
-def find(items: Sequence[KeyItem], expected: Collection[str], state_dir: str) -> FurtherIdentities:
-    """Read the items' identity files. ``expected`` has the locations of archived keys."""
-    further = FurtherIdentities()
-    for index, item in enumerate(items):
-        if not age_locations.get_reference(item).endswith(age_locations.FIRST):
-            continue
+    def examine_further_keys(self, item: KeyItem, expected: Collection[str]) -> FurtherKeys:
+        """Return the identities after the first, and the lost ones."""
+        if not (self._has_whole_files and age_locations.get_reference(item).endswith(age_locations.FIRST)):
+            return FurtherKeys()
         file = age_files.read(item["key"])
         missing = file.list_missing(expected)
-        further.indexes.update(dict.fromkeys(list(file.keys)[1:] + missing, index))
-        further.warnings += file.list_warnings()
-        if missing:
-            further.incomplete.append(item["key"])
-        for key_id in replaced_keys.read(state_dir, file.path):
-            further.replaced.add(age_locations.locate(file.path, key_id))
-    return further
+        replaced_ids = replaced_keys.read(self._state_dir, file.path)
+        return FurtherKeys(
+            locations=list(file.keys)[1:] + missing,
+            replaced={age_locations.locate(file.path, key_id) for key_id in replaced_ids},
+            is_incomplete=bool(missing),
+            warnings=file.list_warnings(),
+        )
+
+    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
+        """Yield nothing: replaced identities stay in the file, and are among its further keys."""
+        yield from ()

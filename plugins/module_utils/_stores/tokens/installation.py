@@ -16,11 +16,11 @@
 
 from __future__ import annotations
 
+import functools
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
@@ -36,11 +36,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
     OpenToken,
     OpenTokens,
     RequestedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
@@ -50,11 +53,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest, TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import WrappedRecoveredKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import (
+    RecoveredKey,
+    WrappedRecoveredKey,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     card,
     key_pairs,
@@ -92,14 +100,17 @@ class _VerifiedKey:
     attributes: NewKey
 
 
-class TokenTargets:
+class TokenTargets(InstallingStore):
     """The items of ``keys`` that are recovered into tokens. It is usable until the tokens are closed."""
 
-    def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
-        """List the objects on the logged-in PKCS#11 tokens, and find the token into which each key is recovered.
+    def __init__(self, context: StoreContext) -> None:
+        """Log in to the items' tokens, list their objects, and find the token into which each key is recovered.
 
-        ``items`` are the module's options for the keys to recover, each with a key ID and the target's PKCS#11 URI.
+        Raises:
+            OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used; the error names it.
         """
+        items = cast("Sequence[KeyItem]", context.items)
+        tokens = open_target_tokens(context)
         self._tokens = tokens
         for token in tokens.all:
             token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
@@ -112,9 +123,8 @@ class TokenTargets:
             self._targets[item["key_id"]] = _TokenTarget(item, uris.parse(item["key"]), target_token)
 
         self._verified: dict[str, _VerifiedKey] = {}
-        self.warnings: list[str] = []
 
-    def has_key(self, key_id: str) -> bool:
+    def is_installed(self, item: KeyItem, new_directory: str) -> bool:
         """Return whether the target token already has the key, under the requested label.
 
         Raises:
@@ -122,6 +132,7 @@ class TokenTargets:
             HalvesDiffer: An object has this public key, but not the matching private key.
             KeyUnreadable: An object with this public key is incomplete, and this collection did not write it.
         """
+        key_id = item["key_id"]
         target = self._targets[key_id]
         matching = [key for key in _list_private_keys(target, key_id) if key.key_id == key_id]
         if not matching:
@@ -138,12 +149,33 @@ class TokenTargets:
             token_key_match.prove_match(key)
         return True
 
-    def verify_wrapped_key(
+    def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
+        """Decrypt a sealed key, and verify the key in its token as a session object."""
+        verify_in_token = functools.partial(self._verify_wrapped_key, key_id, pending.request)
+        recovered = in_memory_recovery.recover_key(key_id, pending, relay, verify_in_token)
+        if recovered.key is not None:  # it was archived from a file
+            self._wrap_and_verify_key(key_id, pending.request, recovered.key, recovered.record)
+        return recovered
+
+    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+        """Create the persistent objects of the verified keys, and return a warning for each removed fragment."""
+        warnings = []
+        for key in keys:
+            warnings += self._write(key.item["key_id"])
+        return warnings
+
+    def finish_installation(self, completed: RecoveryRequest | None) -> None:
+        """Remove from the tokens the ephemeral keys of all expired recovery requests, and of a completed one."""
+        token_key = completed.token_key if completed else None
+        for token in self._tokens.all:
+            unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
+
+    def _verify_wrapped_key(
         self, key_id: str, request: RecoveryRequest, wrapped: WrappedRecoveredKey, record: Record
     ) -> None:
         """Test a key that was archived from a token by unwrapping it as a session object in the target token.
 
-        On success, the wrapped key is kept for ``write``, which stores it permanently. ``wrapped`` has the key, and
+        On success, the wrapped key is kept for ``install``, which stores it permanently. ``wrapped`` has the key, and
         copies of the symmetric key that wraps it, one from each recovery agent who approved ``request``. ``record`` is
         the key's archive record, which has its public key and usage.
 
@@ -168,11 +200,11 @@ class TokenTargets:
                 return
         raise OpenError(f"the key cannot be unwrapped in the token {target.token.facts.label!r}: {'; '.join(problems)}")
 
-    def wrap_and_verify_key(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
+    def _wrap_and_verify_key(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
         """Wrap a key that was archived from a file, and test it by unwrapping it as a session object in its token.
 
         The wrapping key is encrypted to the temporary key that the token generated for the recovery ``request``. On
-        success, the wrapped key is kept for ``write``, which stores it permanently. The key's plaintext is in this
+        success, the wrapped key is kept for ``install``, which stores it permanently. The key's plaintext is in this
         process, as it was when the file was read.
 
         Raises:
@@ -200,8 +232,8 @@ class TokenTargets:
             f"the key cannot be imported into the token {target.token.facts.label!r}: {'; '.join(problems)}"
         )
 
-    def write(self, key_id: str) -> None:
-        """Create the persistent token objects of a key that has been verified as a session object.
+    def _write(self, key_id: str) -> list[str]:
+        """Create the persistent token objects of a key that has been verified as a session object; return warnings.
 
         Raises:
             TokenError: The token refuses the key, or created it with other attributes. No object remains.
@@ -210,10 +242,11 @@ class TokenTargets:
         verified = self._verified[key_id]
 
         # Remove what an interrupted run left behind; as always, the private key first.
+        warnings = []
         for leftover in target.token.objects:
             if _is_incomplete_copy(leftover, target, key_id):
                 key_pairs.destroy_object(leftover)
-                self.warnings.append(
+                warnings.append(
                     f"{target.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
                     "earlier run was interrupted while writing the key; that part was removed, and the key recovered "
                     "again"
@@ -230,14 +263,7 @@ class TokenTargets:
             verified.attributes,
             check=lambda created: _require_possession(created, verified.attributes.public_key, key_id),
         )
-
-    def remove_ephemeral_keys(self, token_key: bytes | None) -> None:
-        """Remove from the tokens the temporary unwrapping keys of this recovery request and of all expired ones.
-
-        ``token_key`` is the public key of this request's temporary key; with None, only expired ones are removed.
-        """
-        for token in self._tokens.all:
-            unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
+        return warnings
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
         """Return a recovered key's PKCS#11 attributes with its label: the requested one, or else the archived one.
@@ -283,22 +309,13 @@ class TokenTargets:
             )
 
 
-@contextmanager
-def open_targets(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenTargets]:
-    """Log in to the tokens into which archived keys are to be recovered, for the duration of the block.
-
-    Args:
-        items: The items of the option ``keys``, each with a key ID and the target's PKCS#11 URI.
-        lock_in: The host's state directory, which holds the tokens' lock files; None if no key will be written.
-
-    Raises:
-        OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
-    """
-    with OpenTokens([build_token_login(item) for item in items], lock_in) as tokens:
-        yield TokenTargets(items, tokens)
+def open_target_tokens(context: StoreContext) -> OpenTokens:
+    """Log in to the tokens that the context's items name, until its stack is closed."""
+    logins = [_build_token_login(item) for item in cast("Sequence[TokenItem]", context.items)]
+    return context.stack.enter_context(OpenTokens(logins, choose_lock_directory(context.state_dir, context.read_only)))
 
 
-def build_token_login(item: TokenItem) -> RequestedKey:
+def _build_token_login(item: TokenItem) -> RequestedKey:
     """Return the PKCS#11 URI and PIN for logging in to the token that an item of the option ``keys`` names.
 
     The URI may lack an object label, because the key is looked up by its key ID (the hash of its public key).

@@ -10,23 +10,36 @@ keys. Nothing attests that the key is in a token: agents who need certainty chec
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, OpenTokens
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import build_token_login
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import open_target_tokens
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 
 
 class TargetToken:
     """The token that the keys of a recovery request are recovered into."""
 
-    def __init__(self, token: OpenToken) -> None:
-        """Keep the logged-in PKCS#11 token into which archived keys are to be recovered."""
-        self._token = token
+    def __init__(self, context: StoreContext) -> None:
+        """Log in to the one token that the context's items name.
+
+        Raises:
+            OptionError: The items name several tokens, or there is no PIN.
+            NotWrappable: The token is a smart card.
+            KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
+        """
+        tokens = open_target_tokens(context)
+        if len(tokens.all) != 1:
+            raise OptionError(
+                "keys: all keys of a recovery request must go into the same token; create a request for each token"
+            )
+        self._token = tokens.all[0]
+        if not self._token.can_copy_objects:
+            raise NotWrappable(
+                f"{context.items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it "
+                "into the card with key_export"
+            )
+        self._token.objects = objects.survey(self._token.session)
 
     def has_ephemeral_key(self, public_key: bytes) -> bool:
         """Return whether the token still has the ephemeral key that an earlier run generated for a recovery request."""
@@ -45,31 +58,3 @@ class TargetToken:
         """
         unwrapping.remove_ephemeral_keys(self._token.objects, times.now())
         return unwrapping.generate_ephemeral_key(self._token.session, nonce, expires)
-
-
-@contextmanager
-def open_target_token(items: list[TokenItem], lock_in: str | None) -> Iterator[TargetToken]:
-    """Log in to the one token into which archived keys are to be recovered, for the duration of the block.
-
-    Args:
-        items: The items of the option ``keys``, each with a key ID and the target's PKCS#11 URI.
-        lock_in: The host's state directory, which holds the token's lock file; None if no key will be generated.
-
-    Raises:
-        OptionError: The items name several tokens, or there is no PIN.
-        NotWrappable: The token is a smart card.
-        KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
-    """
-    with OpenTokens([build_token_login(item) for item in items], lock_in) as tokens:
-        if len(tokens.all) != 1:
-            raise OptionError(
-                "keys: all keys of a recovery request must go into the same token; create a request for each token"
-            )
-        token = tokens.all[0]
-        if not token.can_copy_objects:
-            raise NotWrappable(
-                f"{items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it into the "
-                "card with key_export"
-            )
-        token.objects = objects.survey(token.session)
-        yield TargetToken(token)

@@ -13,10 +13,12 @@ Neither K nor the private key is ever a value in this process. The token answers
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.key_sealing import encode_sealed_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingJob, SealingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
     NotWrappable,
@@ -38,18 +40,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
     TokenKey,
     WrappedKey,
     build_mac_input,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
@@ -67,25 +71,35 @@ class _KeyOnToken:
     facts: KeyFacts | None = None
 
 
-class TokenKeys:
-    """The items of ``keys`` that are on tokens. It is usable until the tokens are closed.
+class TokenKeys(SealingStore):
+    """The items of ``keys`` that are on tokens. It is usable until the context's stack closes the tokens."""
 
-    Attributes:
-        findings: The certificates on these tokens.
-    """
+    def __init__(self, context: StoreContext, missing_ok: bool) -> None:
+        """Open the items' tokens, read all their objects, and find the items' keys.
 
-    def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
-        """Find the key of each item of ``keys`` on the open tokens, and read their certificates."""
+        With ``missing_ok`` a token may be missing, because an earlier task would have initialized it.
+
+        Raises:
+            OptionError: An item has a passphrase, or no PIN.
+            KeyReferenceError, TokenError, WrongPin: A token cannot be opened.
+        """
+        items = cast("Sequence[KeyItem]", context.items)
+        lock_directory = choose_lock_directory(context.state_dir, context.read_only)
+        requested = [_parse_uri_and_pin(item) for item in items]
+        tokens = context.stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=missing_ok))
         objects: list[TokenObject] = []
         for token in tokens.all:
+            token.read_objects(in_full=True)
+            token.objects = [token_key_match.flag_mismatch(token_object) for token_object in token.objects]
             objects.extend(token.objects)
         pool = token_facts.UsageIndex(objects)
 
         self._keys = {item["key"]: _find_key_on_token(item, tokens.get_token(item["key"]), pool) for item in items}
-        self.findings = _read_token_certificates(tokens)
+        self._findings = _read_token_certificates(tokens)
+        self._state_dir = context.state_dir
         self._wrappers: dict[int, Wrapper] = {}
 
-    def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
+    def examine_key(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
         """Return a token key's ID, algorithm and usage; if missing, None with ``missing_ok``, else KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
@@ -93,14 +107,24 @@ class TokenKeys:
             raise KeyNotFound(f"{item['key']}: there is no such private key on the token; {remedy}")
         return key.facts
 
-    def load_for_signing(self, item: KeyItem) -> object:
+    def examine_certificates(self) -> Findings:
+        """Return the certificates on these tokens."""
+        return self._findings
+
+    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
+        """Yield the URI and key ID of each older key that this host recorded when rotating this key."""
+        location = KeyLocation.parse(item["key"])
+        for key_id in replaced_keys.read(self._state_dir, item["key"]):
+            yield location.locate_predecessor(key_id), key_id
+
+    def load_unsealable_key(self, item: KeyItem) -> object:
         """Return the item's key as a private key object; None if it is missing, or the token does not let it sign."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or not key.private.attributes.get("sign"):
             return None
         return card.as_private_key(key.private, key.token.pin)
 
-    def require_wrappable(self, item: KeyItem) -> None:
+    def require_sealable(self, item: KeyItem) -> None:
         """Raise NotWrappable unless the token can wrap the key. The result of this trial is discarded."""
         key = self._keys[item["key"]]
         if key.token is None or key.private is None:
@@ -112,9 +136,7 @@ class TokenKeys:
             )
         self._get_wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
-    def seal(
-        self, item: KeyItem, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
-    ) -> tuple[SealedKey, str]:
+    def seal(self, job: SealingJob) -> RelayedKey:
         """Wrap a token key and encrypt it for the archive; return it with the answer to the possession challenge.
 
         Raises:
@@ -123,17 +145,17 @@ class TokenKeys:
             StateError: The key no longer exists.
             PossessionNotProven: The challenge is not for this key.
         """
-        require_wrapping_certificates(groups)
-        key = self._keys[item["key"]]
+        require_wrapping_certificates(job.groups)
+        key = self._keys[job.item["key"]]
         if key.token is None or key.private is None or key.facts is None:
-            raise StateError(f"{item['key']} was removed while it was being archived: run again")
+            raise StateError(f"{job.item['key']} was removed while it was being archived: run again")
 
         wrapper = self._get_wrapper(key.token)
         wrapped = wrapper.wrap(key.private.handle, repr(key.private.label))  # 1
-        for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, key_owner, groups)  # 2
+        for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, job.key_owner, job.groups)  # 2
         token_key = TokenKey(key.facts, wrapped.wrapping, wrapped.blob, for_agents)
-        answer = possession.answer_challenge(card.as_private_key(key.private), key.facts.key_id, challenge)
-        return seal_token_key(token_key, usage, key_owner, groups), answer  # 3
+        answer = possession.answer_challenge(card.as_private_key(key.private), key.facts.key_id, job.challenge)
+        return encode_sealed_key(seal_token_key(token_key, job.usage, job.key_owner, job.groups), answer)  # 3
 
     def _get_wrapper(self, token: OpenToken) -> Wrapper:
         """Return the cached object that wraps keys on this token."""
@@ -157,25 +179,6 @@ def _wrap_for_agents(
                 wrapped.wrapping, canonical.hash_bytes(recipient.spki), oaep_hash, ciphertext, mac
             )
     return wrapped_keys
-
-
-@contextmanager
-def open_keys(items: list[KeyItem], state_dir: str, check_mode: bool, missing_ok: bool) -> Iterator[TokenKeys]:
-    """Open the tokens of these items, read all their objects, and yield the items' keys.
-
-    With ``missing_ok`` a token may be missing, because an earlier task would have initialized it.
-
-    Raises:
-        OptionError: An item has a passphrase, or no PIN.
-        KeyReferenceError, TokenError, WrongPin: A token cannot be opened.
-    """
-    lock_directory = choose_lock_directory(state_dir, check_mode)
-    requested = [_parse_uri_and_pin(item) for item in items]
-    with OpenTokens(requested, lock_directory, missing_ok=missing_ok) as tokens:
-        for token in tokens.all:
-            token.read_objects(in_full=True)
-            token.objects = [token_key_match.flag_mismatch(token_object) for token_object in token.objects]
-        yield TokenKeys(items, tokens)
 
 
 def _parse_uri_and_pin(item: KeyItem) -> RequestedKey:

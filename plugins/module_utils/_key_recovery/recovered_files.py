@@ -1,0 +1,38 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validate and create the files of recovered keys, whichever format they have."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    check_new_passphrase,
+    read_mode,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+
+def read_path(item: KeyItem) -> str:
+    """Return the path of a private key's file; raise OptionError if the item's options for that file are invalid."""
+    path = reference.find_file(item["key"])
+    if reference.is_pkcs12(item["key"]):
+        raise OptionError(
+            f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "
+            "it to PKCS#12 with key_export"
+        )
+    check_new_passphrase(item["passphrase"])
+    read_mode(item["mode"])
+    return path
+
+
+def write_new(files: Sequence[safe_files.NewFile]) -> None:
+    """Create the files; raise KeyExists if one has appeared since it was inspected, and leave that one untouched."""
+    for file, was_created in zip(files, safe_files.write_new(files)):
+        if not was_created:
+            raise KeyExists(f"{file.path} was written by another process meanwhile: {offer('run again', 'repeat')}")

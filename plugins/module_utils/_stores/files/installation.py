@@ -1,0 +1,84 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recover keys into new PEM files, with their usage embedded. No file is overwritten."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    KeyExists,
+    KeyUnreadable,
+    WrongPassphrase,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    load_validated,
+    read_facts,
+    read_mode,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    recovered_certificates,
+    recovered_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+
+class FileTargets(InstallingStore):
+    """The items of ``keys`` that are recovered into key files."""
+
+    def is_installed(self, item: KeyItem, new_directory: str) -> bool:
+        """Return whether the file has the key, intact; or else check that the file can be created."""
+        path = recovered_files.read_path(item)
+        existing = _validate_existing_key(path, item["passphrase"])
+        if existing is None:
+            _mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
+            recovered_certificates.check_target(path, item, new_directory)
+            return False
+        if existing.key_id != item["key_id"]:
+            remedy = offer("give another path", "correct")
+            raise KeyExists(
+                f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; {remedy}. "
+                "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
+            )
+        return True
+
+    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+        """Write each key to a new file, together with its newest certificate if its item asks for that."""
+        recovered_files.write_new([_build_file(key) for key in keys])
+        return []
+
+
+def _build_file(key: KeyToInstall) -> safe_files.NewFile:
+    item = key.item
+    content = key_file.serialize(key_file.bind_usage(key.plaintext, key.recovered.record.usage), item["passphrase"])
+    if key_bundles.is_requested(item):
+        content = key_bundles.replace_contents(content, content, key.certificates[:1], item["passphrase"])
+    path = reference.find_file(item["key"])
+    return safe_files.NewFile(path, content, read_mode(item["mode"]), item["owner"], item["group"])
+
+
+def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:
+    """Validate the private key in a file and return its public facts, or None if the file does not exist.
+
+    Raises:
+        KeyUnreadable: The key is damaged. Even if its public key is intact, the archived key is still needed.
+    """
+    try:
+        existing = read_facts(path, passphrase)
+        if existing is not None:
+            load_validated(path, passphrase)
+        return existing
+    except (WrongPassphrase, AlgorithmUnavailable):
+        raise
+    except KeyUnreadable as error:
+        raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
