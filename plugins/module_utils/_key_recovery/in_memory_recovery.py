@@ -130,9 +130,9 @@ def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
 def require_matching_request(pending: pending_requests.PendingRecovery | None, params: key_recovery.Options) -> None:
     """Raise RequestMismatch if the task's keys differ from those in this host's request to recover archived keys.
 
-    Each target other than a file must be the one that the request names. With the option ``into`` (a directory to recover to),
-    the task must list every requested key. Without a request (``pending`` is None), nothing is checked. Call this
-    before a PKCS#11 library is loaded or a key is decrypted.
+    Each target other than a file must be the one that the request names. With the option ``into`` (a directory to
+    recover to), the task must list every requested key. Without a request (``pending`` is None), nothing is checked.
+    Call this before a PKCS#11 library is loaded or a key is decrypted.
     """
     if pending is None:
         return

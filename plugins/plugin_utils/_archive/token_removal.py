@@ -93,7 +93,7 @@ def find_obstacles(
         leaving: The hosts that give the keys up.
         keys: The key IDs by location. Keys that hosts cannot share are ignored.
     """
-    shareable = {location: key_id for location, key_id in keys.items() if token_users.may_be_shared(location)}
+    shareable = {location: key_id for location, key_id in keys.items() if token_users.can_be_shared(location)}
     if vault is None or not shareable:
         return {}
     banned = bans.find(vault, shareable.values())

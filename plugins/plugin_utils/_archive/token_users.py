@@ -104,14 +104,14 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
     return users
 
 
-def may_be_shared(location: str) -> bool:
+def can_be_shared(location: str) -> bool:
     """Return whether other hosts may use the very key at a location, as on a token."""
-    return KeyLocation.parse(location).capabilities.may_be_shared
+    return KeyLocation.parse(location).capabilities.can_be_shared_by_hosts
 
 
 def _is_tracked(location: str) -> bool:
     """Return whether hosts may share a key location, and it is not that of a successor."""
-    return may_be_shared(location) and not KeyLocation.parse(location).is_successor
+    return can_be_shared(location) and not KeyLocation.parse(location).is_successor
 
 
 def _list_unrecorded(keys: Mapping[str, str], recorded: Collection[str]) -> set[str]:
@@ -128,7 +128,7 @@ def _read_registered(vault: Vault, key_ids: Collection[str]) -> dict[str, KeyIds
     registered: dict[str, KeyIdsByLocation] = {}
     for key_id, host in signing_register.read_hosts(vault, key_ids).items():
         location = signing_register.find_location(vault, key_id)
-        if may_be_shared(location):
+        if can_be_shared(location):
             registered.setdefault(host, {})[location] = key_id
     return registered
 

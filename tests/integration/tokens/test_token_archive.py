@@ -456,3 +456,22 @@ def test_by_ansible_with_a_pin_that_stands_in_the_keys_own_id(scene, host, tmp_p
         assert token_scene.decrypt_on_token(host, message, public_key, "back") == b"before the token was lost"
     finally:
         host.store.pins["pin"] = before
+
+
+def test_a_destination_may_have_its_scheme_in_upper_case(tmp_path):
+    folder = tmp_path / "story"
+    folder.mkdir()
+    scene = story.Scene(folder, token_scene.create_wrapping_agents(tmp_path / "agents"))
+    host = token_scene.Host(scene, "mail1", ("ops", "new"))
+    public_key = host.make({"algorithm": "ec-p256", "usage": "key_agreement", "label": "mail"})[0]
+    host.machine.run("key_archive", keys=[host.key("mail")], key_owner="mail1", recovery_groups=scene.groups())
+
+    item = {"key_id": canonical.hash_bytes(public_key), **host.key(None, "new")}
+    destination = item["key"]
+    item["key"] = destination.replace("pkcs11:", "PKCS11:")
+    about = {"key_owner": "mail1", "reason": "the token was lost", **scene.requester(host.machine)}
+    request_id = host.machine.run("recovery_request", keys=[item], **about)["request_id"]
+    for agent in scene.agents[:2]:  # without allow_file
+        assert agent.approve(scene.vault_path, request_id, "mail1")["results"][0]["target"] == destination
+    assert host.machine.run("key_recovery", request_id=request_id, keys=[item])["changed"]
+    assert not host.machine.run("key_recovery", request_id=request_id, keys=[item])["changed"]

@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey, WrappedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import recovery_request
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -338,3 +339,15 @@ def test_an_agents_wrapping_key_is_not_archived_to_its_group(owner):
     item = {"usage": "key_transport", "accept_declared_usage": True}
     with pytest.raises(RecoveryGroupError, match=r"mail\.key is the wrapping key of the agent 'agent-2'"):
         owner.scene.archive(host, item=item)
+
+
+def test_a_signed_destination_in_upper_case_still_needs_allow_file(owner, monkeypatch):
+    """Agents release its session key to the host, and not to a token."""
+    build = recovery_request._build_unsigned_request
+    place = "PKCS11:token=new?module-path=/usr/lib/libtoken.so"
+    monkeypatch.setattr(
+        recovery_request, "_build_unsigned_request", lambda *given: replace(build(*given), places=(place,))
+    )
+    owner.archive(honest)
+    with pytest.raises(FileNotAllowed):
+        owner.approve(0, owner.ask(), allow_file=False)
