@@ -101,7 +101,7 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
         if not (is_copy and has_same_options):
             if is_copy:
                 remedy = offer("give both the same usage", "correct")
-            elif KeyLocation.of_item(item).capabilities.has_several_keys_per_item:
+            elif KeyLocation.of_item(item).capabilities.holds_key_history:
                 remedy = offer("delete its line from one of the files", "correct")
             else:
                 remedy = offer("name it once", "remove_item", key=item["key"])

@@ -69,6 +69,9 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
 
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
     """
+    if location not in items and KeyLocation.parse(location).file is None:
+        # A recovery request has the scheme in lower case, and an item need not.
+        items = {KeyLocation.parse(key).with_lower_case_scheme: item for key, item in items.items()}
     item = find_item(location, items)
     if _get_declared_location(location) in items:
         return item

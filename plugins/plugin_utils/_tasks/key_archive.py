@@ -188,7 +188,7 @@ def run(
     must_fail = bool(refused) and params["on_refusal"] == "fail"
     # A refused key does not keep the other keys of its file out of the archive.
     refused_locations = [KeyLocation.of_item(task.params["keys"][decision.index]) for decision in refused]
-    if must_fail and not all(location.capabilities.has_several_keys_per_item for location in refused_locations):
+    if must_fail and not all(location.capabilities.holds_key_history for location in refused_locations):
         return {**archive_results.build_refused_result(decisions, refused), "warnings": warnings}
     if refused and not owners and not must_fail:
         warnings.append(archive_results.describe_skipped(refused))

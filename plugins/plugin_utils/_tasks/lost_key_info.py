@@ -230,7 +230,7 @@ def _inspect_host(
     if from_receipts and requested is None:
         locations = [*locations, *from_receipts]
         reply = inspect_locations(locations)
-    elif any(KeyLocation.parse(location).capabilities.has_several_keys_per_item for location in from_receipts):
+    elif any(KeyLocation.parse(location).capabilities.holds_key_history for location in from_receipts):
         locations = _expand_identity_files(declared, expected | from_receipts)
         reply = inspect_locations(locations)
     return {**expected, **from_receipts}, locations, reply

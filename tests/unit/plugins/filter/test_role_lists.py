@@ -157,3 +157,9 @@ def test_an_absent_item_protects_a_requested_key_but_is_no_default_destination()
         {"key_id": "b", "revisions": [{"host": "host", "place": "/a.key"}]},
     ]
     assert recovery_places(rows, [], "host", absent) == [{"key_id": "a", "key": "/a.key", "passphrase": "secret"}]
+
+
+def test_a_requested_token_gets_the_pin_of_its_item_in_upper_case() -> None:
+    rows = [{"key_id": "a", "requested_place": "pkcs11:object=mail", "revisions": []}]
+    (item,) = recovery_places(rows, [{"key": "PKCS11:object=mail", "pin": "1234"}], "host")
+    assert item["pin"] == "1234"
