@@ -733,3 +733,22 @@ def test_a_csr_does_not_confirm_a_key_that_windows_marked_for_all_uses(workshop)
 
     with pytest.raises(DeclaredUsageOnlyRefused, match="Windows has marked"):
         judge(workshop, Case(key, KT, certificates=(csr,)))
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["last", "first"])
+@pytest.mark.parametrize(
+    ("extensions", "refusal"),
+    [
+        (["keyUsage = digitalSignature"], _errors.SigningCertificateRefused),
+        (["basicConstraints = CA:FALSE"], _errors.NoKeyUsageRefused),
+        ([KU_EC, "extendedKeyUsage = codeSigning"], _errors.ExtendedKeyUsageRefused),
+        ([KU_ONE], _errors.UsageConflictRefused),
+    ],
+)
+def test_an_acceptable_certificate_does_not_hide_a_refused_one(workshop, extensions, refusal, step):
+    key = workshop.key("ec")
+    acceptable = workshop.certificate(key, KU_EC, where=workshop.folder / "acceptable.pem")
+    refused = workshop.certificate(key, *extensions, where=workshop.folder / "refused.pem")
+
+    with pytest.raises(refusal, match=r"refused\.pem"):
+        judge(workshop, Case(key, KA, certificates=(acceptable, refused)[::step]))

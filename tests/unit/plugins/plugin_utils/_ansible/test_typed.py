@@ -137,7 +137,10 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "private_key keys.passphrase": [('"a secret "', Taken("a secret "))],
     "a new key passphrase": [(text, Refused("passphrase")) for text in ('"a long secret "', '"a long secret\\n"')],
     "private_key state_dir": [('""', Taken("")), ("state", Refused("absolute"))],
-    "key_archive vault.path": [('"/srv/vault.db "', Refused("vault.db "))],
+    "key_archive vault.path": [
+        ('"/srv/vault.db "', Refused("vault.db ")),
+        ('" /srv/vault.db"', Refused("begins with a space")),
+    ],
     "key_archive vault.ca_cert": [('""', Refused("empty"))],
     "key_archive recovery_groups": [("office", Refused("dictionary"))],
     "key_archive recovery_groups.agents": [("office", Refused("dictionary"))],

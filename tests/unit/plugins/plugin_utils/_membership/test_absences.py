@@ -206,3 +206,14 @@ def test_a_further_note_does_not_let_an_older_proof_cancel_a_valid_one(site, mon
     _require_kept(site)
     _write_odd_note(site, "anna", kind)
     _require_kept(site)
+
+
+@pytest.mark.parametrize("reporting_group", [0, 1])
+def test_an_agent_whom_one_group_reports_as_lost_cannot_approve_in_any(site, reporting_group):
+    office = site.firm.group("office")
+    groups = [office, {**office, "name": "board"}]
+    groups[reporting_group]["lost"] = ["anna"]
+
+    approvers = [agent.name for agent in build_roster(groups).agents if agent.can_approve]
+
+    assert approvers == ["ben", "carl"]
