@@ -45,7 +45,10 @@ def convert_successor(
     warnings = []
 
     if current.container == "openssh" and successor.container != "openssh":
-        warnings.append(f"{item['key']}: the old key was in OpenSSH's format, and the new key is in PKCS#8")
+        warnings.append(
+            f"{item['key']}: the old key was in OpenSSH's format, and the new key is in PKCS#8, which OpenSSH may not "
+            "load if it is Ed25519. A .pub file is not updated"
+        )
     if current.container == "traditional" and successor.container != "traditional":
         reason = find_reason_for_pkcs8(item, successor, leaf)
         if reason is None and key_file.is_encrypted(old.content) != key_file.is_encrypted(content):

@@ -54,6 +54,11 @@ class KeyToRemove:
         lacks_passphrase = bool(self.key.row.get("encrypted")) and not self.declared.is_declared
         return bool(self.key.key_id) and not lacks_passphrase
 
+    def is_kept_predecessor(self, kept: Collection[str]) -> bool:
+        """Return whether this is an old key of one of these items, and its loss is not accepted."""
+        is_predecessor = self.key.key_id is not None and self.key.key_id[:16] in self.key.path
+        return is_predecessor and self.declared.path in kept and not self.is_waived
+
     def build_row(self) -> Row:
         """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.
 
@@ -64,6 +69,15 @@ class KeyToRemove:
             location = age_locations.locate(location, self.key.key_id)
         old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
+
+
+def list_items_that_keep(declared: object) -> set[str]:
+    """Return the locations of the items with ``old_keys: keep`` in a host's unvalidated ``keyops_keys``."""
+    locations = set()
+    for item in declared if isinstance(declared, list) else ():
+        if isinstance(item, Mapping) and item.get("old_keys") == "keep":
+            locations.add(str(item.get("key")))
+    return locations
 
 
 def find_keys_to_remove(

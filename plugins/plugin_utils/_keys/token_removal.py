@@ -68,6 +68,10 @@ class Obstacle:
             f"token's own tools{self._offer_retirement()}"
         )
 
+    def explain_certificates(self) -> str:
+        """Return why the key's certificates are not revoked with a host."""
+        return f"the key stays, because {self._describe_users()}. Revoke a certificate that no host needs at its CA"
+
     def _describe_users(self) -> str:
         return f"it is also in use on {format_hosts(self.users)}"
 

@@ -111,13 +111,14 @@ def read_agenda(
     agenda.problems.extend(builder.describe_lost_agents())
 
     is_changing = builder.add_agent_changes(find_policy)
+    has_planned_change = bool(agenda.plan)
     builder.add_revision_retirements()
     builder.add_open_requests()
     builder.add_unfreezing(unfreezing.values())
 
-    if is_changing:
+    if has_planned_change:
         agenda.plan.append("Then the agents prove their keys, and decide to destroy the replaced shares.")
-    else:
+    if not is_changing:
         builder.add_due_proofs()
         builder.add_share_destruction()
         agenda.problems.extend(builder.describe_unrecoverable_keys())

@@ -73,8 +73,12 @@ def check_private_key(
         predicted: The host's reply from a run in check mode, if there was one.
     """
     policy = policy_loading.load_policy(option)
+    # A lost key is reported as lost. The advice to generate another one would lose its data.
+    lost = {row["key"] for row in predicted.results if row["action"] == "lost"} if predicted else set()
     violations: LocatedViolations = []
     for item in items:
+        if item["key"] in lost:
+            continue
         for violation in _evaluate_key_options(policy, item):
             violations.append((item["key"], violation))
     if predicted:

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Po
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import key_storage, policy_loading
 
-_REMEDY = "the recovery goes on. Choose a destination that complies, or correct it afterwards"
+_REMEDY = "the recovery goes on. Afterwards, correct the file or replace the key with one that complies"
 
 
 @dataclass(frozen=True)

@@ -130,8 +130,9 @@ def _keep_previous(dest: str, check_mode: bool) -> str:
             raise FileError(f"dest: {dest} cannot be kept as {kept} ({error.strerror}); choose another path") from error
     verb = "would be" if check_mode else "is"
     return (
-        f"the previous deposit {verb} kept as {kept}. It was written from events that this vault lacks, so it may be "
-        "the only archive of some keys. Tell the agency to keep its copy too (docs/reference/escrow.md)"
+        f"the previous deposit {verb} kept as {kept}. It was written from a newer state of this vault, or from "
+        "another vault, so it may be the only archive of some keys. Tell the agency to keep its copy too. Each vault "
+        "needs a deposit file of its own (docs/reference/escrow.md)"
     )
 
 

@@ -18,7 +18,7 @@ Hosts that exist have a task each. One task may retire several that no longer ex
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
@@ -75,7 +75,7 @@ class _Plan:
 def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared | None = None) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
 
-    ``read_declared`` gives the keys of other hosts. Without it, only the vault tells which keys they share.
+    ``read_declared`` gives a host's ``keyops_keys``. Without it, only the vault tells which keys hosts share.
     """
     params = task.params
     hosts = named_hosts.parse(params["host"])
@@ -102,7 +102,8 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 
     plan = _Plan()
     for host in hosts:
-        _plan_host(task, survey, search, states, host, plan)  # 1, 2
+        declared = read_declared(host) if read_declared and host in task.hosts else None
+        _plan_host(task, survey, search, states, host, retiring_keys.list_items_that_keep(declared), plan)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
     if revoked.to_revoke and read_declared:
@@ -142,13 +143,19 @@ def _plan_host(
     search: SearchResult,
     states: _States,
     host: str,
+    kept: Set[str],
     plan: _Plan,
 ) -> None:
-    """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan."""
+    """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan.
+
+    Args:
+        kept: The locations of the items whose old keys stay.
+    """
     params = task.params
     proven = host_keys.list_proven(task.vault, survey, host)
     keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
+    keys_to_remove = [item for item in keys_to_remove if not item.is_kept_predecessor(kept)]
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
     shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations)
@@ -167,6 +174,7 @@ def _plan_host(
     plan.shared.update(shared)
     plan.ending.update(keys.ending)
     plan.outliving.update(keys.outliving)
+    plan.outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
     for key_id in keys.ending:
         plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
     plan.unrecoverable += unrecoverable

@@ -24,7 +24,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
@@ -186,8 +186,14 @@ def _change_keys(
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     items = task.params["keys"]
-    warnings = policy_enforcement.check_private_key(task.policy, items)
-    if policy_enforcement.needs_prediction(task.policy, items):
+    needs_prediction = policy_enforcement.needs_prediction(task.policy, items)
+    try:
+        warnings = policy_enforcement.check_private_key(task.policy, items)
+    except PolicyRefused:
+        if not expected.in_task:
+            raise
+        needs_prediction = True  # the refused key may be lost; otherwise the next check refuses it again
+    if needs_prediction:
         reply, expected = _call_host(task, expected, {"announce": True})
         warnings = policy_enforcement.check_private_key(task.policy, items, reply)
         if "announced" in _get_relay(reply):

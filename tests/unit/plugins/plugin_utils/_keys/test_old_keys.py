@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
+from guarded.bench import Bench
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
@@ -106,3 +107,19 @@ def test_expendable_old_keys_do_not_include_the_key_in_use(site):
         with pytest.raises(NotArchivedRefused, match="set destroy_unarchived: true"):
             remove()
     assert site.has(key_id)
+
+
+@pytest.mark.parametrize("is_waived", [False, True])
+def test_a_retirement_leaves_kept_keys_unless_their_loss_is_accepted(site, is_waived):
+    first = _add_ssh_key(site, "ed25519", old_keys="keep")
+    site.rotate(first)
+    options = {"host": "mail1", "reason": "replaced", "found": site.search()}
+    options["expendable"] = [site.keys[0]["key"]] if is_waived else []
+    bench = Bench(site.directory)
+
+    result = bench.run("host_retirement", options, {"keyops_keys": site.keys})
+
+    removed = [row["old"][0]["key"] for row in result["results"]]
+    assert site.keys[0]["key"] in removed
+    assert any(first[:16] in path for path in removed) == is_waived
+    assert first[:16] in " ".join(result["lines"])

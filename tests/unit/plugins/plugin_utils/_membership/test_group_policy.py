@@ -54,6 +54,7 @@ def test_the_variable_of_the_key_s_host_applies_without_the_option(bench):
 
     assert not result["results"]
     assert not result["converged"]
+    assert not any(line.startswith("Plan") for line in result["lines"])
     assert "usages.key_agreement.minimum_agents" in result["problems"][0]
     assert run_agents(bench, {"keyops_policy": _LARGER_GROUPS}, policy="default")["results"]
 
