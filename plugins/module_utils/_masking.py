@@ -79,6 +79,14 @@ def quote_value(value: object) -> str:
     return repr(text)
 
 
+def quote_location(value: object) -> str:
+    """Quote a key's location like ``quote_value``, but keep the end of a long path, which has the file's name."""
+    text = str(_mask_pasted_secrets(str(value)))
+    if text.startswith("/") and len(text) > _MAX_SHOWN_CHARACTERS:
+        return repr(f"...{text[-_MAX_SHOWN_CHARACTERS:]}")
+    return quote_value(text)
+
+
 def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
     """Yield the dotted name and value of every ``no_log`` option that is set, except those of type ``dict``."""
     for name, option, value in _walk_options(spec, params):

@@ -43,7 +43,7 @@ def read_ca_options(
 
 def describe_ca(params: Options) -> str:
     """Return the name of a CA for a message, without a PIN or pasted key material."""
-    return f"the CA with the key {_masking.quote_value(params['key'])}"
+    return f"the CA with the key {_masking.quote_location(params['key'])}"
 
 
 def require_dictionary(settings: object) -> Mapping[str, Any]:

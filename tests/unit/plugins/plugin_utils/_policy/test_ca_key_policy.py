@@ -76,7 +76,7 @@ def count_citations(result: dict, rule: str = RULE) -> int:
 def test_new_item_gets_neither_key_nor_certificate(site: Site, check_mode: bool) -> None:
     with pytest.raises(PolicyRefused, match="set enforce: false") as refusal:
         site.provision(ON_TOKEN, check_mode)
-    assert RULE in str(refusal.value) and str(site.ca.key) in str(refusal.value)
+    assert RULE in str(refusal.value) and str(site.ca.key)[-30:] in str(refusal.value)
     assert not site.key.exists() and site.count_issued() == 0
 
 
