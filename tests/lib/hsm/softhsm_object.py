@@ -27,7 +27,7 @@ _PRIVATE_KEY = 3
 _KEY_MATERIAL_ATTRIBUTES = (0x180, 0x11, *range(0x120, 0x129))
 
 
-def _parse_attributes(content: bytes) -> list[tuple[int, int, bytes]]:
+def parse_attributes(content: bytes) -> list[tuple[int, int, bytes]]:
     """Parse the file of a PKCS#11 object in SoftHSM; return each attribute's CKA number, data type code and value."""
     offset = 8
     attributes = []
@@ -63,7 +63,7 @@ def _encode_object(generation: bytes, attributes: list[tuple[int, int, bytes]]) 
 def erase_key_material(path: Path) -> bool:
     """Empty the key values in a SoftHSM object's file if it holds a private key, and return whether it holds one."""
     content = path.read_bytes()
-    attributes = _parse_attributes(content)
+    attributes = parse_attributes(content)
     assert _encode_object(content[:8], attributes) == content
     if (_CLASS, _NUMBER, _PRIVATE_KEY.to_bytes(8, "big")) not in attributes:
         return False
