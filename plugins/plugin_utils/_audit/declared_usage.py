@@ -106,8 +106,11 @@ def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[st
 
 def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterable[tuple[str, str | None]]:
     """Yield a description of each source that can state a key's usage, with the usage that it states or None."""
-    yield "the key itself", key.usage
-    yield "keyops_keys", _read_declared_usage(key)
+    declared = _read_declared_usage(key)
+    # PKCS#11 attributes do not distinguish the signing usages, so the host reports any of them as signature.
+    matches_any_signing_usage = key.on_token and key.usage == "signature"
+    yield "the key itself", declared if matches_any_signing_usage and declared in usages.SIGNING else key.usage
+    yield "keyops_keys", declared
     if key.receipt:
         yield "the host's receipt", key.receipt.usage
     if key.algorithm and key.container != WIREGUARD:  # WireGuard authenticates by key agreement

@@ -127,6 +127,19 @@ def test_usages_and_certificates(audit):
     assert "keyAgreement" in next(row["detail"] for row in result["audit"]["findings"] if row["id"] == "KL008")
 
 
+@pytest.mark.parametrize(
+    ("usage", "is_dual"), [("authentication", False), ("certificate_signing", False), ("key_agreement", True)]
+)
+def test_a_signing_key_on_a_token_matches_every_signing_usage(audit, usage, is_dual):
+    host = sound_host()
+    uri = "pkcs11:token=ops;object=www?module-path=/usr/lib/token.so"
+    host.key(uri, usage="signature", container="token")
+
+    result = audit({"web1": host}, declared={"web1": [{"key": uri, "usage": usage}]}, use_vault=False)
+
+    assert (("KL007", "web1", uri) in list_findings(result)) == is_dual
+
+
 def test_certificates_on_another_host_count_for_the_usage(audit):
     web1, web2, dual, against = made.Host(), made.Host(), made.new_key(), made.new_key()
     web1.key("/dual", dual)
