@@ -16,9 +16,9 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from harness import soak
+from harness import prerequisites, soak
 
-from simulation import checks, history, starts
+from simulation import checks, history, starts, tokens
 from simulation.history import Result
 from simulation.steps import STEPS
 
@@ -36,8 +36,20 @@ def main() -> int:
 
     if arguments.replay:
         return _replay(arguments.replay)
+    if not _announce_missing_tokens():
+        return 1
     with history.create_directory() as parent:  # a worker that is stopped cannot clean up
         return _run_histories(arguments, parent)
+
+
+def _announce_missing_tokens() -> bool:
+    """Report it if the histories will have no tokens, and return whether they may run."""
+    reason = tokens.explain_missing_library()
+    if reason is None:
+        return True
+    print(f"Left out: the subject tokens. {reason}", flush=True)
+    prerequisites.record_left_out("stage", "simulate (tokens)", reason)
+    return not prerequisites.is_everything_required()
 
 
 def _parse_count(text: str) -> int:
@@ -78,7 +90,7 @@ def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
     with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
         for seed, result, seconds in pool.imap_unordered(draw, seeds):
             counts.update(result.counts)
-            start = starts.get_start(seed)
+            start = history.choose_start(seed)
             print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({start.name}, {seconds:.0f} s)", flush=True)
             if result.promise:
                 failures += 1

@@ -66,7 +66,7 @@ def can_recover(world: World, key_id: str, owner: str, disk_key: bytes | None = 
             request_id = scene.ask(host, [key_id], owner=owner, **destination)
             for agent in world.office.list_current():
                 with contextlib.suppress(RecoveryError):  # the agent has no share
-                    agent.files.approve(scene.vault_path, request_id, owner)
+                    agent.files.approve(scene.vault_path, request_id, owner, allow_file=agent.files.wraps)
             scene.recover(host, request_id, key_id)
         except (RecoveryError, Refusal, ObjectNotFound, FormatError):
             return False

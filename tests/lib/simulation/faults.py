@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What can go wrong during one run: a kill, a full disk, a second run, an outage or a typing error."""
+"""The faults of one run: a kill, a full disk, a second run, an outage, a typing error or an unusable token."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ import copy
 import errno
 import itertools
 import os
-import pickle
 import sqlite3
-import tempfile
-import traceback
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from unittest import mock
+
+from faults import durable_steps
+from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
@@ -28,16 +28,10 @@ from simulation.world import World
 Play = Callable[[Site, Run], Outcome]
 
 #: The functions after which something has changed for good.
-_DURABLE_WRITES = (
-    *((os, name) for name in ("link", "rename", "replace", "unlink", "mkdir", "rmdir")),
-    (SqliteVault, "_create"),
-    (SqliteVault, "_destroy"),
-    (services.Manager, "load"),
-    (cryptsetup, "change_header"),
-)
-_KILLED = 9
+_DURABLE_WRITES = (*durable_steps.DURABLE_WRITES, (services.Manager, "load"), (cryptsetup, "change_header"))
 TYPOS = ("vault", "key", "name", "service", "host")
 OUTAGES = ("services", "ca")
+TOKEN_FAULTS = ("absent", "wrong_pin")
 
 
 @dataclass
@@ -45,8 +39,10 @@ class Fault:
     """One fault of one run.
 
     Attributes:
-        kind: ``kill``, ``full_disk``, ``second_run``, ``outage`` or ``typo``.
-        detail: The number of the write or host call at which it happens, or one of ``OUTAGES`` or ``TYPOS``.
+        kind: ``kill``, ``full_disk``, ``second_run``, ``outage``, ``typo``, ``token``, or ``token_kill`` for a kill
+            that counts only the steps on tokens.
+        detail: The number of the write or host call at which it happens, or one of ``OUTAGES``, ``TYPOS`` or
+            ``TOKEN_FAULTS``.
         has_struck: Whether the run has got that far.
     """
 
@@ -64,7 +60,13 @@ class Fault:
             self.has_struck = True
             with _fail_services(world) if self.detail == "services" else _stop_ca(world):
                 return play(world.build_site(), run)
-        if self.kind == "kill":
+        if self.kind == "token":
+            self.has_struck = True
+            if self.detail == "wrong_pin":
+                return play(_mistype_pins(site), run)
+            with _detach_tokens(world):
+                return play(site, run)
+        if self.kind in ("kill", "token_kill"):
             return self._play_with_kill(play, site, run)
         if self.kind == "full_disk":
             return self._play_with_full_disk(play, site, run)
@@ -72,39 +74,11 @@ class Fault:
 
     def _play_with_kill(self, play: Play, site: Site, run: Run) -> Outcome:
         """Run in a forked process, which exits right after a durable write without cleaning up."""
-        with tempfile.TemporaryFile() as file:
-            pid = os.fork()
-            if pid == 0:
-                status = 1
-                try:
-                    self._exit_after_write()
-                    os.write(file.fileno(), pickle.dumps(play(site, run)))
-                    status = 0
-                except BaseException:  # noqa: BLE001 - the parent reports it
-                    os.write(file.fileno(), traceback.format_exc().encode())
-                finally:
-                    os._exit(status)
-
-            status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-            file.seek(0)
-            assert status in (0, _KILLED), file.read().decode()
-            self.has_struck = status == _KILLED
-            return Outcome(succeeded=False, was_killed=True) if self.has_struck else pickle.load(file)
-
-    def _exit_after_write(self) -> None:
-        writes = itertools.count(1)
-
-        def count(write: Callable) -> Callable:
-            def wrapper(*arguments: object, **options: object) -> object:
-                result = write(*arguments, **options)
-                if next(writes) == self.detail:
-                    os._exit(_KILLED)
-                return result
-
-            return wrapper
-
-        for owner, name in _DURABLE_WRITES:
-            setattr(owner, name, count(getattr(owner, name)))
+        writes = _DURABLE_WRITES if self.kind == "kill" else ()
+        libraries = [SOFTHSM] if site.token_environments else []
+        ending = durable_steps.run_until_step(lambda: play(site, run), self.detail, writes, libraries)
+        self.has_struck = ending.was_killed
+        return Outcome(succeeded=False, was_killed=True) if ending.was_killed else ending.value
 
     def _play_with_full_disk(self, play: Play, site: Site, run: Run) -> Outcome:
         """Run while all disks fill up. From then on, writes to files and to the vault fail."""
@@ -171,6 +145,29 @@ def _stop_ca(world: World) -> Iterator[None]:
     world.authority.set_down(True, world.is_ca_on_controller)
     yield
     world.authority.set_down(was_down, world.is_ca_on_controller)
+
+
+@contextlib.contextmanager
+def _detach_tokens(world: World) -> Iterator[None]:
+    """Hide every token from its library for a while."""
+    for token in world.list_tokens():
+        token.detach()
+    yield
+    for token in world.list_tokens():
+        token.attach()
+
+
+def _mistype_pins(site: Site) -> Site:
+    """Return the inventory with a wrong PIN for every key on a token."""
+    site = replace(site, shared=copy.deepcopy(site.shared), hosts=copy.deepcopy(site.hosts))
+    authority = site.shared["keyops_issuer"]["authority"]
+    if "key_pin" in authority:
+        authority["key_pin"] = "last-year's-pin"
+    for variables in site.hosts.values():
+        for item in variables.get("keyops_keys", []):
+            if "pin" in item:
+                item["pin"] = "last-year's-pin"
+    return site
 
 
 def _mistype(typo: str, world: World, site: Site, run: Run) -> tuple[Site, Run]:

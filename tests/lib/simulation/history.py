@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from simulation import runner, starts, summary
+from simulation import runner, starts, summary, tokens
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, Command, NotApplicable
 from simulation.clock import Clock
@@ -58,10 +58,12 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
 
     ``length`` counts the steps between ``fleet`` and ``repair``, including those that prepare the start.
     """
-    start = starts.get_start(seed)
+    start = choose_start(seed)
     chance = random.Random(seed)
     subjects = sorted({step.subject for step in STEPS.values()})
     chosen = [subject for subject in subjects if chance.random() < _SUBJECT_PROBABILITY]
+    if "tokens" in chosen and tokens.explain_missing_library():
+        chosen.remove("tokens")
     weights = {name: step.weight for name, step in STEPS.items() if step.subject in (*chosen, *_PERMANENT_SUBJECTS)}
     for name in start.favoured_steps:
         weights[name] = STEPS[name].weight
@@ -81,6 +83,12 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
         take_step(simulation, "repair", Choices(chance), result)
 
     return _simulate(take_steps, playbooks.play, Clock(), parent)
+
+
+def choose_start(seed: str) -> starts.Start:
+    """Return the seed's start, if this machine can prepare it."""
+    start = starts.get_start(seed)
+    return starts.SCRATCH if start.needs_tokens and tokens.explain_missing_library() else start
 
 
 def prepare(simulation: Simulation, start: starts.Start, chance: random.Random, result: Result) -> None:

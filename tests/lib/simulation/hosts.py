@@ -9,7 +9,8 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from simulation import services
+from simulation import locations, services, token_reader
+from simulation.tokens import Token
 from simulation.volumes import Volume
 
 #: By the name of a key, the service that uses it and how that is notified.
@@ -22,7 +23,11 @@ _SERVICES = {
     "partner": ("edi", "restart"),
     "legacy": ("apache", "reload"),
 }
-DECRYPTION_KEYS = ("mail", "backup", "alice")
+#: The same for the keys on a token. Only a host with a token has these services.
+_TOKEN_SERVICES = {"hsm-tls": ("envoy", "reload"), "hsm-mail": ("decryptor", "restart")}
+_ALL_SERVICES = {**_SERVICES, **_TOKEN_SERVICES}
+TOKEN_KEYS = TOKEN_TLS_KEY, TOKEN_DECRYPTION_KEY = tuple(_TOKEN_SERVICES)
+DECRYPTION_KEYS = ("mail", "backup", "alice", TOKEN_DECRYPTION_KEY)
 #: The keys that an operator can add to the inventory.
 KEY_NAMES = ("www", "api", "shop", "smtp", "partner", "mail", "backup")
 
@@ -34,6 +39,7 @@ def is_for_decryption(item: dict) -> bool:
 
 def set_algorithm(item: dict, is_post_quantum: bool, is_strong: bool = False) -> None:
     """Set an item's algorithm, and the usage that a decryption key of that algorithm has."""
+    is_post_quantum &= not locations.is_on_token(item["key"])
     if is_for_decryption(item):
         item["usage"] = "key_transport" if is_post_quantum else "key_agreement"
     if not is_post_quantum:
@@ -54,6 +60,7 @@ class Host:
         is_post_quantum: Whether its new items have ML-DSA and ML-KEM keys.
         boots: How often it was installed or rebooted.
         disk: Everything that a backup has and a reinstallation erases.
+        token: The host's token, if it has one. A reinstallation erases that too.
     """
 
     def __init__(self, name: str, directory: Path, is_post_quantum: bool = False) -> None:
@@ -66,6 +73,7 @@ class Host:
         self.items: dict[str, dict] = {}
         self.variables: dict = {}
         self.volume: Volume | None = None
+        self.token: Token | None = None
         self.boots = 0
         self.is_reachable = True
         self.is_out_of_service = False
@@ -82,6 +90,32 @@ class Host:
         self.keys_dir.mkdir(mode=0o700)
         for service, _action in _SERVICES.values():
             self.manager.write(service, services.Service())
+        if self.token:
+            self.token.replace()
+            self._install_token_services()
+
+    def add_token(self) -> None:
+        """Give the host an empty token, and the services that can use it."""
+        self.token = Token(self.directory.with_suffix(".hsm"), self.directory.name)
+        self._install_token_services()
+
+    def _install_token_services(self) -> None:
+        for service, _action in _TOKEN_SERVICES.values():
+            self.manager.write(service, services.Service())
+
+    def has_key(self, location: str) -> bool:
+        """Return whether a key's file exists, or the token has a private key with its label."""
+        if not locations.is_on_token(location):
+            return Path(location).exists()
+        label = locations.read_label(location)
+        return any(found.private_key and found.label == label for found in self.token.read_objects())
+
+    def delete_key(self, location: str) -> None:
+        """Delete a key's file, or its objects on the token."""
+        if locations.is_on_token(location):
+            self.token.delete(locations.read_label(location))
+        else:
+            Path(location).unlink()
 
     def build_variables(self) -> dict:
         """Return the host's variables in the inventory."""
@@ -107,6 +141,8 @@ class Host:
                 "extended_key_usage": ["emailProtection" if decrypts else "serverAuth"],
             },
         }
+        if name in TOKEN_KEYS:
+            item.update(key=self.token.locate(name), pin=token_reader.PIN)
         set_algorithm(item, self.is_post_quantum and name != "smime")
         if name == "sops":
             item = {"key": item["key"], "usage": "key_agreement", "format": "age"}
@@ -121,6 +157,8 @@ class Host:
             item["request"]["extended_key_usage"] = ["emailProtection"]
         elif name == "partner":
             item["issuer"] = False
+        elif name == TOKEN_DECRYPTION_KEY:
+            item.update(archive=True, extractable=True)
         elif name == "www":
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
@@ -155,8 +193,8 @@ class Host:
 
     def declare(self, name: str, item: dict) -> None:
         """Put an item into the inventory, with the service that uses a key of this name."""
-        if name in _SERVICES:
-            service, action = _SERVICES[name]
+        if name in _ALL_SERVICES:
+            service, action = _ALL_SERVICES[name]
             item[action] = [service]
         self.items[name] = item
 
@@ -182,8 +220,9 @@ class Host:
         """Do what configuration management does: serve each declared key as soon as it has a certificate."""
         wanted: dict[str, dict] = {}
         for name, item in self.list_present_items().items():
-            if name in _SERVICES:
-                wanted.setdefault(_SERVICES[name][0], {})[name] = [item["key"], item["certificate"]]
+            if name in _ALL_SERVICES:
+                store = [str(self.token.store)] if name in TOKEN_KEYS else []
+                wanted.setdefault(_ALL_SERVICES[name][0], {})[name] = [item["key"], item["certificate"], *store]
 
         for name in self.manager.list_names():
             service = self.manager.read(name)

@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives import serialization
 
 from simulation import age_format, pki, services
 from simulation.hosts import Host
+from simulation.token_reader import TokenObject
 from simulation.vault_reader import VaultContents
 from simulation.world import World
 
@@ -37,6 +38,7 @@ class Key:
         signs_in_keystore: Whether the key is in a PKCS#12 file together with a certificate for signing.
         original_id: The ID of the Ed25519 key from which the key was converted, or None.
         disk_key: The LUKS recovery key that the key carries, or None.
+        is_from_token: Whether the key has ever been on a token.
     """
 
     name: str
@@ -49,14 +51,16 @@ class Key:
     signs_in_keystore: bool = False
     original_id: str | None = None
     disk_key: bytes | None = field(default=None, repr=False)
+    is_from_token: bool = False
 
 
 @dataclass(frozen=True)
 class Copy:
-    """A file with a private key.
+    """A file or token object with a private key.
 
     Attributes:
-        shows_signing: Whether the file, or a certificate in its directory, shows that the key signs.
+        path: The file's path, or the object's URI.
+        shows_signing: Whether the file or object, or a certificate in its directory, shows that the key signs.
         has_signing_certificate: Whether such a certificate does.
     """
 
@@ -103,7 +107,10 @@ class State:
     """The world at one moment.
 
     Attributes:
-        files: By path, the content of every file except the vault and the controllers' own state.
+        files: By path, the content of every file except the vault and the controllers' own state. By URI, a
+            description of the private keys with each label on a token; other objects have their kind appended.
+        token_objects: By host, the objects on its token.
+        deposits: By path, the deposits for the escrow agency.
         revoked: The serial numbers on the CA's CRL.
         ever_revoked: Those that were on it at any time until then.
         issued: The serial numbers of all certificates that were seen until then.
@@ -116,9 +123,11 @@ class State:
     revoked: set[int]
     ever_revoked: set[int]
     issued: set[int]
+    token_objects: dict[Host, list[TokenObject]]
+    deposits: dict[str, VaultContents]
 
     def find_key(self, path: str) -> Key | None:
-        """Return the key in the file at this path."""
+        """Return the key at this path or URI."""
         return next((copy.key for copy in self.copies if copy.path == path), None)
 
     def is_on_a_host(self, key: Key) -> bool:
@@ -143,6 +152,7 @@ class Ledger:
         stopped_services: By host and key name, the host's ``boots`` when a run left the key's service stopped.
         recovered_files: The content of each file that a recovery has written.
         misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
+        lost_token_keys: By host, the decryption key that was in use when its token last lost it.
     """
 
     def __init__(self, world: World) -> None:
@@ -154,7 +164,9 @@ class Ledger:
         self.stopped_services: dict[tuple[Host, str], int] = {}
         self.recovered_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
+        self.lost_token_keys: dict[Host, Key | None] = {}
         self._world = world
+        self._deposits: dict[bytes, VaultContents] = {}
         self._ever_revoked: set[int] = set()
         self._parsed: dict[bytes, _FileContent] = {}
 
@@ -181,7 +193,11 @@ class Ledger:
             _read_files(world.authority.directory) | _read_files(world.desk) | _read_files(world.office.inbox.parent)
         )
         copies = []
+        token_objects = {host: host.token.read_objects() for host in world.machines if host.token}
         for host in world.machines:
+            if host.token:  # first, so that its keys are known when their certificates are read
+                copies += self._find_token_copies(host, token_objects[host])
+                files.update(_describe_token(host, token_objects[host]))
             own_files = _read_files(host.directory)
             copies += self._find_copies(host, own_files)
             files.update(own_files)
@@ -198,7 +214,32 @@ class Ledger:
             issued.update(key.certificates)
             for serial in revoked.intersection(key.certificates):
                 self.revoked[serial] = key.certificates[serial]
-        return State(vault, files, copies, crl, revoked, self._ever_revoked, issued)
+        return State(
+            vault, files, copies, crl, revoked, self._ever_revoked, issued, token_objects, self._read_deposits(files)
+        )
+
+    def _read_deposits(self, files: dict[str, bytes]) -> dict[str, VaultContents]:
+        """Return the current deposit and those that were kept under other names."""
+        deposits = {}
+        for path in self._world.deposit_path.parent.glob(f"{self._world.deposit_path.name}*"):
+            if re.search(r"\.db(\.kept-\d+)?$", path.name):
+                content = files[str(path)]
+                if content not in self._deposits:
+                    self._deposits[content] = VaultContents(path)
+                deposits[str(path)] = self._deposits[content]
+        return deposits
+
+    def _find_token_copies(self, host: Host, objects: list[TokenObject]) -> list[Copy]:
+        """Return a token's keys. Of several with one label, as after an interrupted switch, the newest is first."""
+        copies = []
+        for found in objects:
+            if found.private_key:
+                key = self.add_key(found.private_key)
+                key.is_from_token = True
+                signs = "sign" in found.flags
+                copies.append(Copy(key, host, host.token.locate(found.label), signs, has_signing_certificate=False))
+        order = list(self.keys.values())
+        return sorted(copies, key=lambda copy: -order.index(copy.key))
 
     def _add_disk_keys(self, vault: VaultContents) -> None:
         """Learn the new disk keys from the vault, since they exist nowhere else."""
@@ -264,6 +305,16 @@ class Ledger:
                     certificates.append((pki.compute_key_id(certificate.public_key()), certificate))
             self._parsed[content] = _FileContent(key, has_signing_mark, certificates)
         return self._parsed[content]
+
+
+def _describe_token(host: Host, objects: list[TokenObject]) -> dict[str, bytes]:
+    """Return a token's objects as entries of ``State.files``."""
+    descriptions: dict[str, list[str]] = {}
+    for found in objects:
+        suffix = "" if found.kind == "private key" else f" ({found.kind})"
+        description = f"{found.file.name} {found.key_id} {sorted(found.flags)}"
+        descriptions.setdefault(host.token.locate(found.label) + suffix, []).append(description)
+    return {name: str(sorted(lines)).encode() for name, lines in descriptions.items()}
 
 
 def _remove_random_parts(path: str) -> str:

@@ -6,12 +6,14 @@
 
 from __future__ import annotations
 
+import functools
 import shutil
 from pathlib import Path
 from unittest import mock
 
 from click.testing import CliRunner
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
 from plays import story
 
 from keyops_agent import cli, dialogue
@@ -41,6 +43,13 @@ _NAMES = [
 ]
 _POST_QUANTUM_NAMES = ("dora", "gus")
 _CERTIFICATE_DAYS = 3 * 365
+ESCROW_GROUP = "notary"
+
+
+@functools.cache
+def _generate_wrapping_key(_agent_name: str) -> rsa.RSAPrivateKey:
+    """Return an RSA key. That is slow, so agents of one name have the same in all histories of a process."""
+    return rsa.generate_private_key(65537, 2048)
 
 
 class Agent:
@@ -48,6 +57,7 @@ class Agent:
 
     Attributes:
         has_keys: Whether the agent can still answer.
+        wrapping_key: The key for archives from tokens; None until the fleet has a token.
     """
 
     def __init__(self, directory: Path, authority: pki.Authority) -> None:
@@ -58,6 +68,7 @@ class Agent:
         self.files = story.Agent(self.name, directory)
         self.encryption_key = pki.generate_key()
         self.signing_key = pki.generate_key()
+        self.wrapping_key: rsa.RSAPrivateKey | None = None
         self.agent_id = pki.compute_key_id(self.encryption_key.public_key())
         self._authority = authority
         pki.write_key(directory / "encryption.key", self.encryption_key)
@@ -74,12 +85,24 @@ class Agent:
             self.files.make_post_quantum_key()
         self.post_quantum_key = serialization.load_pem_private_key(path.read_bytes(), None)
 
+    def add_wrapping_key(self) -> None:
+        """Generate and certify a wrapping key, unless the agent has one."""
+        if self.wrapping_key is None:
+            self.wrapping_key = _generate_wrapping_key(self.name)
+            pki.write_key(self.files.folder / "wrapping.key", self.wrapping_key)
+            self._certify("wrapping", "key_encipherment")
+
+    def _certify(self, kind: str, usage: str) -> None:
+        key = getattr(self, f"{kind}_key")
+        certificate = self._authority.self_sign(f"{self.name} {kind}", key, usage, _CERTIFICATE_DAYS)
+        (self.files.folder / f"{kind}.pem").write_bytes(certificate)
+
     def renew(self) -> None:
         """Issue new certificates for the same keys."""
-        for kind, usage in (("encryption", "key_agreement"), ("signing", "digital_signature")):
-            key = getattr(self, f"{kind}_key")
-            certificate = self._authority.self_sign(f"{self.name} {kind}", key, usage, _CERTIFICATE_DAYS)
-            (self.files.folder / f"{kind}.pem").write_bytes(certificate)
+        self._certify("encryption", "key_agreement")
+        self._certify("signing", "digital_signature")
+        if self.wrapping_key:
+            self._certify("wrapping", "key_encipherment")
 
         post_quantum = self.files.folder / "post-quantum.pem"
         if post_quantum.exists():
@@ -88,11 +111,12 @@ class Agent:
 
 
 class Office:
-    """The agents, the recovery group in the inventory, and the mail between the agents and the officer.
+    """The agents, the recovery groups in the inventory, and the mail between the agents and the officer.
 
     Attributes:
         agents: By name, everyone who is or was an agent.
-        members: The names of the agents in the inventory.
+        members: The names of the agents in the fleet's own group.
+        escrow_members: The names of the escrow agency's agents, who never change and are all needed.
         lost: The names of the agents that the inventory reports as lost.
         letters: A copy of every letter that was answered, with its addressee.
         approvals: The pairs of an agent's name and the ID of a request or decision that the agent has agreed to.
@@ -102,6 +126,7 @@ class Office:
         """Enrol three agents, of whom two are needed. ``letters_dir`` has the officer's inbox and outbox."""
         self.agents: dict[str, Agent] = {}
         self.threshold = 2
+        self.escrow_members: list[str] = []
         self.lost: list[str] = []
         self.successors: dict[str, str] = {}
         self.letters: list[tuple[Agent, Path]] = []
@@ -109,6 +134,7 @@ class Office:
         self.inbox = letters_dir / "inbox"
         self.outbox = letters_dir / "outbox"
         self._directory = directory
+        self._has_wrapping_keys = False
         self._authority = authority
         self.members = [self.enrol() for _agent in range(3)]
 
@@ -117,7 +143,21 @@ class Office:
         generation, index = divmod(len(self.agents), len(_NAMES))
         name = f"{_NAMES[index]}{generation or ''}"
         self.agents[name] = Agent(self._directory / name, self._authority)
+        if self._has_wrapping_keys:
+            self.agents[name].add_wrapping_key()
         return name
+
+    def enrol_escrow_agents(self, is_post_quantum: bool) -> None:
+        """Enrol the two agents of an escrow agency as a second recovery group."""
+        self.escrow_members = [self.enrol() for _agent in range(2)]
+        for name in self.escrow_members if is_post_quantum else ():
+            self.agents[name].add_post_quantum_key()
+
+    def add_wrapping_keys(self) -> None:
+        """Give a wrapping key to today's agents, and to all who are enrolled later."""
+        self._has_wrapping_keys = True
+        for name in (*self.members, *self.escrow_members):
+            self.agents[name].add_wrapping_key()
 
     def add_post_quantum_keys(self) -> None:
         """Have each of today's agents who can do so generate an ML-KEM key. A later agent may again have none."""
@@ -139,11 +179,15 @@ class Office:
         for name, successor in successors.items():
             if successor not in self.members:
                 successors[name] = None
-        return [{**group, "successors": successors}]
+        groups = [{**group, "successors": successors}]
+        if self.escrow_members:
+            agents = [self.agents[name].files.option() for name in self.escrow_members]
+            groups.append({"name": ESCROW_GROUP, "threshold": len(agents), "agents": agents})
+        return groups
 
     def list_current(self) -> list[Agent]:
         """Return today's agents as the product was told: those in the inventory who are not reported as lost."""
-        return [self.agents[name] for name in self.members if name not in self.lost]
+        return [self.agents[name] for name in (*self.members, *self.escrow_members) if name not in self.lost]
 
     def list_waiting_letters(self) -> list[tuple[Agent, Path]]:
         """Return the letters in the officer's outbox whose addressees can answer."""
@@ -166,6 +210,8 @@ class Office:
         self.letters.append((agent, copy))
 
         arguments = ["answer", str(copy), "--dir", str(agent.files.folder)]
+        if agent.wrapping_key:
+            arguments.append("--allow-file")
         if declines:
             arguments += ["--decline", "I doubt it"]
         else:

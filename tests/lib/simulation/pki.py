@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import re
 import shutil
 from pathlib import Path
 
@@ -36,7 +37,7 @@ def compute_key_id(public_key: object) -> str:
     return hashlib.sha256(public_key.public_bytes(DER, serialization.PublicFormat.SubjectPublicKeyInfo)).hexdigest()
 
 
-def write_key(path: Path, key: ec.EllipticCurvePrivateKey) -> None:
+def write_key(path: Path, key: object) -> None:
     """Write a key as other programs do: in PKCS#8, without a usage."""
     path.touch(0o600)
     path.write_bytes(key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
@@ -56,6 +57,14 @@ def allows_encryption(certificate: x509.Certificate) -> bool:
 def is_kem(private_key: object) -> bool:
     """Return whether a key is an ML-KEM key."""
     return hasattr(private_key, "decapsulate")
+
+
+def name_algorithm(private_key: object) -> str:
+    """Return the name that a policy has for a key's algorithm, such as ``ec-p256`` or ``ml-dsa-44``."""
+    if isinstance(private_key, ec.EllipticCurvePrivateKey):
+        return f"ec-p{private_key.curve.key_size}"
+    name = type(private_key).__name__.removesuffix("PrivateKey").lower()
+    return re.sub("^ml(dsa|kem)", r"ml-\1-", name)
 
 
 def _sign(builder: x509.CertificateBuilder, key: object) -> x509.Certificate:
@@ -86,6 +95,7 @@ class Authority:
         self.certificate_path = directory / "ca.pem"
         self.is_down = False
         self.published_crl = b""
+        self._has_key_file = True
         self._clock = clock
         self._install_keys(generate_key(), generate_key())
 
@@ -110,8 +120,14 @@ class Authority:
         self.is_down = is_down
         if is_down and is_on_controller:
             self.key_path.unlink(missing_ok=True)
-        elif not self.key_path.exists():
+        elif self._has_key_file and not self.key_path.exists():
             write_key(self.key_path, self._key)
+
+    def give_up_key_file(self) -> ec.EllipticCurvePrivateKey:
+        """Delete the key's file for good, and return the key."""
+        self._has_key_file = False
+        self.key_path.unlink()
+        return self._key
 
     def lose_records(self) -> None:
         """Delete the CA's records, which include its CRL."""
@@ -156,7 +172,7 @@ class Authority:
         certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
-    def self_sign(self, name: str, key: ec.EllipticCurvePrivateKey, usage: str, days: int) -> bytes:
+    def self_sign(self, name: str, key: object, usage: str, days: int) -> bytes:
         """Return a self-signed certificate with one key usage bit in PEM."""
         builder = self._start(name, key.public_key(), name, key, days)
         builder = builder.add_extension(_build_usage(usage), critical=True)

@@ -15,14 +15,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
-from simulation import checks, faults, knowledge, speedups
+from simulation import checks, faults, knowledge, locations, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
 from simulation.choices import Choices
 from simulation.clock import Clock
 from simulation.faults import Fault
-from simulation.hosts import Host
+from simulation.hosts import TOKEN_DECRYPTION_KEY, Host
 from simulation.ledger import Key, Ledger
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
@@ -142,13 +142,19 @@ class Simulation:
     def _record_accepted_losses(self) -> None:
         """Record the losses that items accept: of all their keys, or with ``old_keys`` of their predecessors."""
         for host in self.world.hosts:
-            paths = tuple(item["key"] for item in host.items.values() if item.get("destroy_unarchived"))
+            paths = tuple(
+                locations.get_name(item["key"]) for item in host.items.values() if item.get("destroy_unarchived")
+            )
             for copy in self.state.copies:
                 copy.key.is_loss_accepted |= copy.path.startswith(paths)
 
-            paths = tuple(item["key"] for item in host.items.values() if item.get("old_keys") == "expendable")
+            paths = tuple(
+                locations.get_name(item["key"]) for item in host.items.values() if item.get("old_keys") == "expendable"
+            )
             for copy in self.state.copies:
-                is_predecessor = copy.path.startswith(paths) and copy.path.endswith(copy.key.key_id[:16])
+                is_predecessor = copy.path.startswith(paths) and locations.get_name(copy.path).endswith(
+                    copy.key.key_id[:16]
+                )
                 copy.key.is_loss_accepted |= is_predecessor
 
     def list_declared_keys(self) -> list[Key]:
@@ -160,9 +166,10 @@ class Simulation:
         return [key for key in self.ledger.keys.values() if key in declared]
 
     def lacks_decryption_key(self, host: Host) -> bool:
-        """Return whether the file of one of a host's decryption keys is missing."""
+        """Return whether one of a host's decryption keys is missing."""
         items = host.list_present_items()
-        return any(items[name]["key"] not in self.state.files for name in items.keys() & {"mail", "backup", "sops"})
+        names = items.keys() & {"mail", "backup", "sops", TOKEN_DECRYPTION_KEY}
+        return any(items[name]["key"] not in self.state.files for name in names)
 
     def list_archived_keys(self) -> list[Key]:
         """Return the keys that have a sealed key in the vault, in the order of their creation."""

@@ -13,6 +13,8 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
+from simulation import locations, token_reader
+
 #: Of every encrypted key file in the simulation.
 PASSPHRASE = "correct-horse-battery-staple"
 
@@ -22,7 +24,7 @@ class Service:
     """A service that loads keys and certificates.
 
     Attributes:
-        files: By the name of each key, the paths of the key and its certificate.
+        files: By the name of each key, the arguments of ``load_chain``.
         state: systemd's ActiveState.
         fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing.
         is_stale: Whether it has ignored its last reload.
@@ -93,16 +95,30 @@ class Manager:
         return has_succeeded
 
 
-def load_chain(key_path: str, certificate_path: str) -> bytes | None:
-    """Return the certificates of a file in PEM, or None unless the first belongs to the key."""
+def load_chain(location: str, certificate_path: str, token_store: str | None = None) -> bytes | None:
+    """Return the certificates of a file in PEM, or None unless the first belongs to the key.
+
+    For a key on a token, ``token_store`` is SoftHSM's directory. Of several keys with one label, any may match.
+    """
     try:
-        key = load_private_key(Path(key_path).read_bytes())
+        keys = (
+            _find_token_keys(location, token_store) if token_store else [load_private_key(Path(location).read_bytes())]
+        )
         chain = x509.load_pem_x509_certificates(Path(certificate_path).read_bytes())
     except (FileNotFoundError, ValueError):
         return None
-    if chain[0].public_key() != key.public_key():
+    if all(chain[0].public_key() != key.public_key() for key in keys):
         return None
     return b"".join(certificate.public_bytes(serialization.Encoding.PEM) for certificate in chain)
+
+
+def _find_token_keys(uri: str, store: str) -> list[object]:
+    label = locations.read_label(uri)
+    return [
+        found.private_key
+        for found in token_reader.read_objects(Path(store))
+        if found.private_key and found.label == label
+    ]
 
 
 def load_private_key(content: bytes) -> object:

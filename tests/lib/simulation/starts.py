@@ -21,12 +21,14 @@ class Start:
         favoured_steps: The steps that are dangerous in this state. Each is tried once, in random order, before other
             steps can end the state. They can be drawn again later, even if the history leaves out their subjects.
         omitted_fleet_choices: The choices of ``fleet`` that would prevent the state. The others are drawn as usual.
+        needs_tokens: Whether the history starts from scratch instead on a machine without SoftHSM2.
     """
 
     name: str
     commands: tuple[str, ...] = ()
     favoured_steps: tuple[str, ...] = ()
     omitted_fleet_choices: tuple[str, ...] = ()
+    needs_tokens: bool = False
 
 
 SCRATCH = Start("from scratch")
@@ -62,8 +64,38 @@ LOST_ARCHIVE = Start(
     omitted_fleet_choices=("shared", "reuse_keys"),
 )
 
+#: A host has a TLS key and an archived decryption key on its token, and the CA's key is on another.
+TOKENS = Start(
+    "tokens",
+    commands=("move_ca_to_token", "add_token_keys host=host1"),
+    favoured_steps=(
+        "rotate_token_key",
+        "rotate_token_key",
+        "lose_token",
+        "run_without_tokens",
+        "scheduled_rotate",
+        "steal_key",
+    ),
+    omitted_fleet_choices=("post_quantum",),
+    needs_tokens=True,
+)
+
+#: An escrow agency has a deposit, and the policy requires that it can recover every key.
+ESCROW = Start(
+    "escrow",
+    commands=("add_escrow_group", "set_rule rule=escrow", "deposit"),
+    favoured_steps=(
+        "deposit_from_restored_vault",
+        "deposit",
+        "set_rule",
+        "drop_rule",
+        "lose_agent_keys",
+        "recover_key",
+    ),
+)
+
 #: The histories of one run take these in turn.
-CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE)
+CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE, TOKENS, ESCROW)
 
 
 def list_seeds(first: str, count: int) -> list[str]:

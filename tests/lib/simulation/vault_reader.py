@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import functools
 import itertools
@@ -19,7 +20,7 @@ from pathlib import Path
 from asn1crypto import parser
 from Cryptodome.Protocol.SecretSharing import Shamir
 from cryptography.hazmat.primitives import hashes, keywrap, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, padding
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.hazmat.primitives.kdf.x963kdf import X963KDF
@@ -86,7 +87,8 @@ class VaultContents:
                 shares = tuple(self._decrypt_shares(group, agents))[: group["threshold"]]
                 if len(shares) < group["threshold"]:
                     continue
-                found_id, plaintext = _open_sealed_key(sealed_key, index, shares)
+                unwrappers = tuple(agents) if "wrapping" in record else ()
+                found_id, plaintext = _open_sealed_key(sealed_key, index, shares, unwrappers)
                 if found_id == key_id:
                     return plaintext
         return None
@@ -175,8 +177,13 @@ def _remove_layer(message: bytes, agent: Agent) -> bytes:
 
 
 @functools.lru_cache(maxsize=4096)
-def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]) -> tuple[str, bytes]:
-    """Decrypt a sealed key with a quorum of share texts, and return the ID and the PKCS#8 of the key in it."""
+def _open_sealed_key(
+    message: bytes, group_index: int, shares: tuple[bytes, ...], unwrappers: tuple[Agent, ...] = ()
+) -> tuple[str, bytes]:
+    """Decrypt a sealed key with a quorum of share texts, and return the ID and the PKCS#8 of the key in it.
+
+    For a key from a token, ``unwrappers`` must include the agent of the first share.
+    """
     wrapping_key = b""
     for line_index in (-2, -1):
         points = [share.decode().splitlines()[line_index].split("-") for share in shares]
@@ -184,4 +191,18 @@ def _open_sealed_key(message: bytes, group_index: int, shares: tuple[bytes, ...]
 
     envelope = _read_envelope(message)
     plaintext = _decrypt(envelope, wrapping_key, _split(_split(envelope[1])[group_index])[-1])
+    if unwrappers:
+        plaintext = _unwrap(plaintext, shares[0], unwrappers)
     return pki.compute_key_id(serialization.load_der_private_key(plaintext, None).public_key()), plaintext
+
+
+def _unwrap(wrapped: bytes, share: bytes, agents: Collection[Agent]) -> bytes:
+    """Return the PKCS#8 of a key that SoftHSM has wrapped, with the session key in an agent's share."""
+    fields = dict(line.split(": ", 1) for line in share.decode().splitlines() if ": " in line)
+    assert fields["wrapping"] == "aes-kwp"
+    (agent,) = [agent for agent in agents if agent.agent_id == fields["agent"]]
+    algorithm = hashes.SHA1() if fields["oaep-hash"] == "sha1" else hashes.SHA256()
+    oaep = padding.OAEP(padding.MGF1(algorithm), algorithm, None)
+    session_key = agent.wrapping_key.decrypt(base64.b64decode(fields["wrapped-key"]), oaep)
+    padded = keywrap.aes_key_unwrap_with_padding(session_key, wrapped)
+    return padded[: parser.peek(padded)]

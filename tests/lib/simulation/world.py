@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from simulation import pki
+from simulation import pki, token_reader
 from simulation.clock import Clock
 from simulation.hosts import Host
 from simulation.people import Office
 from simulation.player.runs import Site
+from simulation.policy import Policy
+from simulation.tokens import Token
 
 _CA_HOST = "ca1"
 
@@ -26,6 +28,7 @@ class World:
         variables: Further variables of the group ``all``.
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
+        ca_token: The token that has the CA's key, or None while that is in a file.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -36,7 +39,9 @@ class World:
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
         self.is_ca_on_controller = True
+        self.ca_token: Token | None = None
         self.is_post_quantum = False
+        self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
         self.hosts: list[Host] = []
         self.machines: list[Host] = []
@@ -44,6 +49,7 @@ class World:
         self.controller = "first"
         self.desk = directory / "desk"
         self.desk.mkdir()
+        self.deposit_path = self.desk / "deposits/notary.db"
 
         officer_key = pki.generate_key()
         self.officer_key = directory / "people/officer.key"
@@ -57,6 +63,20 @@ class World:
         self.is_post_quantum = True
         self.authority.use_post_quantum_keys()
         self.office.add_post_quantum_keys()
+
+    def move_ca_to_token(self) -> None:
+        """Move the CA's key into a token on the CA's own host."""
+        self.ca_token = Token(self.directory / "ca.hsm", "ca")
+        self.ca_token.import_signing_key("ca", self.authority.give_up_key_file())
+        self.is_ca_on_controller = False
+
+    def list_tokens(self) -> list[Token]:
+        """Return the tokens of the CA and of the hosts in the inventory."""
+        return list(self._find_tokens().values())
+
+    def _find_tokens(self) -> dict[str, Token]:
+        tokens = {_CA_HOST: self.ca_token, **{host.name: host.token for host in self.hosts}}
+        return {name: token for name, token in tokens.items() if token}
 
     def add_host(self, *key_names: str) -> Host:
         """Install a host, and put it into the inventory with these keys."""
@@ -81,6 +101,8 @@ class World:
         hosts = {host.name: host.build_variables() for host in self.hosts}
         unreachable = {host.name for host in self.hosts if not host.is_reachable}
         authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
+        if self.ca_token:
+            authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)
         if not self.is_ca_on_controller:
             authority["host"] = _CA_HOST
             hosts[_CA_HOST] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
@@ -93,6 +115,10 @@ class World:
             "keyops_recovery_groups": self.office.build_groups(),
             "keyops_audit_crypttab": "",
             "keyops_audit_weak_keys": "off",
+            **self.policy.build_variables(),
             **self.variables,
         }
-        return Site(self.desk / "inventory.json", shared, hosts, frozenset(unreachable))
+        environments = {name: token.environment for name, token in self._find_tokens().items()}
+        return Site(
+            self.desk / "inventory.json", shared, hosts, frozenset(unreachable), token_environments=environments
+        )

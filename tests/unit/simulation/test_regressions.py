@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Replay the histories in regressions/. Each has shown a fault of the product, which its first line names."""
+"""Replay the histories in regressions/. The first line of each names a fault of the product, or a promise."""
 
 from pathlib import Path
 
 import pytest
+from harness import prerequisites
 from simulation import history
+from simulation.steps import STEPS
 
 pytestmark = pytest.mark.system
 
@@ -18,6 +20,8 @@ FILES = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_every_promise_is_kept(path):
     commands = history.parse(path.read_text())
+    if any(STEPS[command.step].subject == "tokens" for command in commands):
+        prerequisites.require("softhsm2")
 
     result = history.replay(commands)
 

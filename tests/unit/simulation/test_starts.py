@@ -63,6 +63,30 @@ def test_lost_archive_leaves_a_receipt_for_a_key_that_the_vault_lacks(simulation
     assert not simulation.state.vault.is_archived(key.key_id)
 
 
+@pytest.mark.system
+@pytest.mark.needs("softhsm2")
+def test_keys_on_a_token_are_certified_by_a_ca_on_another(simulation):
+    _prepare(simulation, starts.TOKENS)
+
+    signing = _find_key(simulation, "host1", "hsm-tls")
+    decrypting = _find_key(simulation, "host1", "hsm-mail")
+    assert not simulation.world.authority.key_path.exists()
+    assert signing.is_from_token and signing.certificates
+    assert decrypting.is_from_token and decrypting.certificates
+    assert simulation.state.vault.can_open(decrypting.key_id, simulation.world.office.list_current())
+
+
+@pytest.mark.system
+def test_the_escrow_agency_can_decrypt_its_deposit(simulation):
+    _prepare(simulation, starts.ESCROW)
+
+    office = simulation.world.office
+    (deposit,) = simulation.state.deposits.values()
+    key = _find_key(simulation, "host2", "mail")
+    assert deposit.can_open(key.key_id, [office.agents[name] for name in office.escrow_members])
+    assert simulation.world.policy.list_enforced()
+
+
 def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
     with pytest.raises(ValueError, match="end_outages"):
         _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))

@@ -14,7 +14,7 @@ from simulation.checks.transition import Transition, require
 def check_former_agents(step: Transition) -> Iterator[str]:
     """Require that a successful ``agents`` has left the former agents nothing to decrypt, or has named them."""
     office = step.world.office
-    former = [agent for agent in office.agents.values() if agent.name not in office.members]
+    former = [agent for agent in office.agents.values() if agent.name not in office.members + office.escrow_members]
     if not step.is_success_of("agents") or not former:
         return
     vault = step.after.vault

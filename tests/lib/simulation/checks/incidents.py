@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from simulation import pki
+from simulation import locations, pki
 from simulation.checks import serving
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
@@ -56,7 +56,7 @@ def _list_exposed_successors(step: Transition, stolen: Collection[str]) -> Itera
     """Yield the IDs of the successors that were beside a stolen key when its theft was first reported."""
     for path in _list_key_paths(step):
         key = step.before.find_key(path)
-        successor = step.before.find_key(f"{path}.next")
+        successor = step.before.find_key(locations.locate_successor(path))
         if key and successor and key.key_id in stolen and not step.before.vault.has(f"freezes/ban/{key.key_id}"):
             yield successor.key_id
 

@@ -8,10 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from simulation import known_faults
+from simulation.checks import policy
 from simulation.checks.transition import Transition, require
 
 #: These show their remedies in a report, to which the failure only refers.
 _WITH_REPORT = ("agents", "status", "audit")
+#: By fault, how a message names it. These errors and the policy's refusals have no remedy for a program.
+_TOKEN_CAUSES = {"absent": "the library sees no token", "wrong_pin": "rejected this PIN"}
 
 
 def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
@@ -19,8 +23,19 @@ def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
     for failure in step.outcome.failures:
         if failure.get("unreachable"):
             continue
+        known_fault = known_faults.find(failure["msg"])
+        if known_fault:
+            yield f"known fault: {known_fault}"
+            continue
+        if policy.cites_a_rule(failure["msg"]) or _names_token_fault(step, failure["msg"]):
+            yield "7: a failure names its rule or its token's fault"
+            continue
         remedies = step.outcome.remedies
         if step.run.playbook not in _WITH_REPORT:
             remedies = [remedy for remedy in remedies if remedy["text"] in failure["msg"]]
         require(remedies, "7: no remedy", failure["msg"])
         yield "7: a failure has a remedy"
+
+
+def _names_token_fault(step: Transition, message: str) -> bool:
+    return step.fault is not None and step.fault.kind == "token" and _TOKEN_CAUSES[step.fault.detail] in message

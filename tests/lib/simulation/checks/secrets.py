@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import base64
 import functools
+import re
 from collections.abc import Iterator
 
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from luks import luks_images
 
-from simulation import letters, services
+from simulation import letters, services, token_reader, tokens
 from simulation.checks.transition import Transition, require
 from simulation.hosts import is_for_decryption
 from simulation.ledger import Key
@@ -96,11 +97,15 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
     for path, content in step.after.files.items():
         if path.startswith(public_directories) and content != step.before.files.get(path):
             places[path] = content + letters.unpack(content)
+    for path in list(places):
+        if path.startswith(str(step.world.deposit_path.parent)):  # its instructions show how an age identity begins
+            places[path] = re.sub(rb"AGE-SECRET-KEY-1(?![0-9A-Z]{58})", b"", places[path])
 
     keys = {copy.key for copy in step.before.copies + step.after.copies}
     needles = {"the passphrase": [services.PASSPHRASE.encode()], "an age identity": [b"AGE-SECRET-KEY-1"]}
     needles.update({key.name: _list_encodings(key.private_key) for key in keys})
     needles["a disk's passphrase"] = [luks_images.PASSPHRASE.encode()]
+    needles["a PIN"] = [token_reader.PIN.encode(), tokens.SO_PIN.encode()]
     needles["a disk key"] = [key.disk_key for key in step.ledger.keys.values() if key.disk_key]
     everything = b"".join(places.values()).replace(b"\\n", b"").replace(b"\n", b"")
     for secret, encodings in needles.items():

@@ -20,6 +20,8 @@ from unittest import mock
 from ansible.errors import AnsibleConnectionFailure
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.parsing.dataloader import DataLoader
+from hsm import in_process
+from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module, _predictions, _remedies
 from simulation import services
@@ -46,9 +48,14 @@ class Call:
     check_mode: bool
     delegate_to: str | None
 
+    @property
+    def host(self) -> str:
+        """The name of the host on which the task's module runs."""
+        return self.delegate_to or self.variables["inventory_hostname"]
+
     def connect(self) -> None:
         """Raise AnsibleConnectionFailure if the task's host is unreachable."""
-        if (self.delegate_to or self.variables["inventory_hostname"]) in self.site.unreachable:
+        if self.host in self.site.unreachable:
             raise AnsibleConnectionFailure("No route to host")
         self.site.before_call()
 
@@ -123,9 +130,15 @@ def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _v
     call.connect()
     module = importlib.import_module(f"{PLUGINS}.modules.{name.rpartition('.')[2]}")
     process = _ModuleProcess(_serialize(options), task.check_mode)
-    with mock.patch.object(_module, "_Module", process.start), _own_process():
+    with mock.patch.object(_module, "_Module", process.start), _own_process(), _own_library(call):
         module.main()
     return _serialize(process.result)
+
+
+def _own_library(call: Call) -> contextlib.AbstractContextManager:
+    """Give a call on a host with a token a PKCS#11 library that is not initialized yet, and sees only that token."""
+    environment = call.site.token_environments.get(call.host)
+    return in_process.fresh_library(SOFTHSM, environment) if environment else contextlib.nullcontext()
 
 
 class _ModuleProcess:

@@ -32,7 +32,7 @@ module.exit_json(**manager.run_module(module.params["name"], module.params["stat
 
 def play(site: Site, run: Run) -> Outcome:
     """Run a playbook of the collection with local connections, and the simulated service manager as a module."""
-    assert not site.unreachable
+    assert not site.unreachable and not site.token_environments
     directory = site.inventory.parent.with_name("ansible")
     _write_service_modules(directory)
     hosts = {name: _connect_locally(variables) for name, variables in site.hosts.items()}

@@ -48,6 +48,7 @@ class Site:
         hosts: By host name, the host's own variables.
         unreachable: The names of the hosts that do not answer.
         before_call: Called before a module starts on a host.
+        token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
     """
 
     inventory: Path
@@ -55,6 +56,7 @@ class Site:
     hosts: dict[str, dict]
     unreachable: frozenset[str] = frozenset()
     before_call: Callable[[], None] = lambda: None
+    token_environments: dict[str, dict[str, str]] = field(default_factory=dict)
 
 
 @dataclass

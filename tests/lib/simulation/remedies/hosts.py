@@ -12,7 +12,7 @@ from pathlib import Path
 import yaml
 from cryptography import x509
 
-from simulation import age_format, pki, services
+from simulation import age_format, locations, pki, services
 from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
@@ -28,17 +28,15 @@ def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
     """Return the host and name of the item that declares the key at this path, its successor or a predecessor."""
     for host in simulation.world.hosts:
         for name, item in host.items.items():
-            key = Path(item["key"])
-            base = f"{item['rotation_dir']}/{key.parent.name}_{key.name}" if "rotation_dir" in item else key
-            if path == item["key"] or path.startswith((f"{base}.", f"{key}#")):
+            if locations.belongs_to(path, item):
                 return host, name
     return None
 
 
 def is_beside_declared_key(simulation: Simulation, path: str) -> bool:
-    """Return whether a key is, succeeds or precedes the key of an item, and that item's file exists."""
+    """Return whether a key is, succeeds or precedes the key of an item, and that item's key exists."""
     found = find_item(simulation, path)
-    return found is not None and Path(found[0].items[found[1]]["key"]).exists()
+    return found is not None and found[0].has_key(found[0].items[found[1]]["key"])
 
 
 def can_recover(simulation: Simulation, key_id: str) -> bool:
@@ -126,7 +124,7 @@ def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         return
 
     found = find_item(simulation, str(path))
-    if found is None or path.exists():
+    if found is None or path.exists() or locations.is_on_token(remedy["path"]):
         return
     host, name = found
     for backup in simulation.notes.get("backups", ()):

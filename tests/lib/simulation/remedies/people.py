@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from pathlib import Path
 
-from simulation import drill, pki, services
+from simulation import drill, locations, pki, services
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.remedies import hosts
@@ -124,6 +124,11 @@ def declare_copy(simulation: Simulation, key: Key | None) -> None:
 def _declare(simulation: Simulation, copy: Copy) -> None:
     if _has_item(simulation, copy):
         return
+    if locations.is_on_token(copy.path):
+        name = locations.read_label(copy.path).partition(".")[0]
+        if name not in copy.host.items:
+            copy.host.add_item(name)
+        return
     name, _dot, suffixes = Path(copy.path).name.partition(".")
     if name not in copy.host.items and suffixes.startswith("key"):
         copy.host.add_item(name)
@@ -148,12 +153,8 @@ def find_archivable_copy(simulation: Simulation, key: Key | None) -> Copy | None
     """Return a copy of a key, among the keys of a host in service, beside which nothing shows that it signs."""
     for copy in simulation.state.copies:
         is_in_service = copy.host in simulation.world.hosts and not copy.host.is_out_of_service
-        if (
-            copy.key is key
-            and is_in_service
-            and Path(copy.path).parent == copy.host.keys_dir
-            and not copy.shows_signing
-        ):
+        is_among_keys = Path(copy.path).parent == copy.host.keys_dir or locations.is_on_token(copy.path)
+        if copy.key is key and is_in_service and is_among_keys and not copy.shows_signing:
             return copy
     return None
 

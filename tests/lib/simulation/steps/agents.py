@@ -116,7 +116,7 @@ def resize_group(simulation: Simulation, choices: Choices) -> None:
 def lose_agent_keys(simulation: Simulation, choices: Choices) -> None:
     """Let an agent lose their keys, or so many that no quorum is left. The officer may hear of it only later."""
     office = simulation.world.office
-    able = [agent for agent in office.list_current() if agent.has_keys]
+    able = [agent for agent in office.list_current() if agent.has_keys and agent.name in office.members]
     losers = [choices.one("agent", able)]
     if choices.flag("quorum", 0.35):
         others = [agent for agent in able if agent not in losers]

@@ -141,7 +141,11 @@ def restore_host_backup(simulation: Simulation, choices: Choices) -> None:
 @step("backups", weight=1.5)
 def restore_vault_backup(simulation: Simulation, choices: Choices) -> None:
     """Put an old backup in the vault's place, and keep the newer file."""
-    backup = _choose_backup(simulation, choices)
+    restore_vault(simulation, _choose_backup(simulation, choices))
+
+
+def restore_vault(simulation: Simulation, backup: VaultCopy) -> None:
+    """Put this backup in the vault's place, and forget what the product was told since."""
     ledger = simulation.ledger
     newer = simulation.notes.setdefault("newer vaults", [])
     path = backup.path.with_name(f"newer-{len(simulation.notes['backups'])}-{len(newer)}.db")

@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-import os
-
 from simulation.choices import Choices
 from simulation.hosts import Host
 from simulation.player.runs import Run
@@ -34,7 +32,7 @@ def steal_key(simulation: Simulation, choices: Choices) -> None:
     manner = Manner.choose(choices)
     for copy in simulation.state.copies:
         if is_deleted and copy.key is key:
-            os.unlink(copy.path)
+            copy.host.delete_key(copy.path)
     _begin(simulation, key.name, Run("compromise", variables), manner)
 
 

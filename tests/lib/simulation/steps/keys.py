@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.serialization import pkcs12
 from key_files import converted_keys
 
-from simulation import pki, services
+from simulation import locations, pki, services
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
-from simulation.ledger import Key
+from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, inventory
@@ -130,7 +130,7 @@ def mislabel_key(simulation: Simulation, choices: Choices) -> None:
 
     The key may come from outside the fleet. An operator who is refused may try again without the certificate.
     """
-    signing = {copy.key.name: copy.key for copy in simulation.state.copies if copy.shows_signing}
+    signing = {copy.key.name: copy.key for copy in _list_key_files(simulation) if copy.shows_signing}
     is_foreign = choices.flag("foreign", 0.3)
     key = None if is_foreign else choices.one("key", signing)
     host = choices.one("host", simulation.world.hosts)
@@ -161,6 +161,10 @@ def convert_key(simulation: Simulation, choices: Choices) -> None:
     _archive_copy(simulation, converted, host, False, manner)
 
 
+def _list_key_files(simulation: Simulation) -> list[Copy]:
+    return [copy for copy in simulation.state.copies if not locations.is_on_token(copy.path)]
+
+
 def _archive_copy(simulation: Simulation, key: Key, host: Host, has_certificate: bool, manner: Manner) -> None:
     """Vouch for a copy of a signing key, run ``archive``, and remove the copy again."""
     directory = host.disk / "copies"
@@ -178,7 +182,7 @@ def _archive_copy(simulation: Simulation, key: Key, host: Host, has_certificate:
 @step("signing", weight=1)
 def certify_for_signing(simulation: Simulation, choices: Choices) -> None:
     """Have the CA issue a TLS certificate for a decryption key by hand, and put it beside the key."""
-    copies = {copy.key.name: copy for copy in simulation.state.copies if copy.key.has_messages}
+    copies = {copy.key.name: copy for copy in _list_key_files(simulation) if copy.key.has_messages}
     copy = choices.one("key", copies)
     playbook = choices.one("then", ["archive", "audit", "provision"])
     certificate = simulation.world.authority.issue("web.example.com", copy.key.private_key.public_key(), signs=True)
@@ -249,7 +253,11 @@ def recover_copy(simulation: Simulation, variables: dict, manner: Manner) -> Non
 def restore_host(simulation: Simulation, choices: Choices) -> None:
     """Request the keys that a host has lost, collect the approvals, and restore the keys."""
     host = choices.one("host", [host for host in simulation.world.hosts if simulation.lacks_decryption_key(host)])
-    manner = Manner.choose(choices)
+    restore_lost_keys(simulation, host, Manner.choose(choices))
+
+
+def restore_lost_keys(simulation: Simulation, host: Host, manner: Manner) -> None:
+    """Run ``restore_host``, let the agents answer, and run it again in this manner."""
     run = Run("restore_host", {"keyops_host": host.name})
     simulation.run(run)
     agents.exchange_letters(simulation, rounds=1)

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from simulation import known_faults
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Run
@@ -30,14 +31,18 @@ def follow_remedies(simulation: Simulation, _choices: Choices) -> None:
 
 @step("start", weight=0)
 def repair(simulation: Simulation, _choices: Choices) -> None:
-    """End all faults, and then only follow remedies until all runs succeed. Every history ends with this."""
+    """End all faults and the policy, and then only follow remedies until all runs succeed. Every history ends so."""
     events.remove_faults(simulation)
+    simulation.world.policy.rules.clear()
     for number in range(_MAX_ROUNDS):
         failures = []
         for run in (*simulation.unfinished.values(), *_ROUTINE):
             if run.playbook in ("status", "audit") and failures and number % 3 != 2:
                 continue  # they are slow, and mostly repeat what the others have said
             outcome = simulation.run(run)
+            if known_faults.find(outcome.message):
+                simulation.counts["7: a known fault ends the history"] += 1
+                return
             if not outcome.succeeded:
                 failures.append(f"{run}: {outcome.message}")
                 follow(simulation, run, outcome)

@@ -1,0 +1,111 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A SoftHSM2 token that belongs to one machine. No backup has it."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pkcs11
+from cryptography.hazmat.primitives.asymmetric import ec
+from harness import prerequisites
+from hsm import in_process
+from hsm.tokens import SOFTHSM
+from pkcs11 import Attribute
+
+from simulation import token_reader
+from simulation.token_reader import PIN, TokenObject
+
+SO_PIN = "officer-pin-of-the-token"
+_P256 = bytes.fromhex("06082a8648ce3d030107")
+
+
+def explain_missing_library() -> str | None:
+    """Return why this machine cannot simulate tokens, or None if it can."""
+    return prerequisites.explain_missing(["softhsm2"])
+
+
+class Token:
+    """One token, in a SoftHSM configuration of its own.
+
+    Attributes:
+        store: SoftHSM's directory of tokens.
+        environment: The variables with which the library finds the token.
+    """
+
+    def __init__(self, directory: Path, label: str) -> None:
+        """Initialize a token in a new directory."""
+        self.label = label
+        self.store = directory / "tokens"
+        self._configuration = directory / "softhsm2.conf"
+        self.environment = {"SOFTHSM2_CONF": str(self._configuration)}
+        self.store.mkdir(parents=True)
+        (directory / "empty").mkdir()
+        self.attach()
+        self.replace()
+
+    def replace(self) -> None:
+        """Put an empty token with the same label and PINs in this one's place, with the vendor's tool."""
+        shutil.rmtree(self.store)
+        self.store.mkdir()
+        command = [shutil.which("softhsm2-util"), "--init-token", "--free", "--label", self.label]
+        subprocess.run(
+            [*command, "--pin", PIN, "--so-pin", SO_PIN], env=self.environment, capture_output=True, check=True
+        )
+
+    def attach(self) -> None:
+        """Let the library see the token."""
+        self._configure(self.store)
+
+    def detach(self) -> None:
+        """Hide the token from the library."""
+        self._configure(self.store.with_name("empty"))
+
+    def _configure(self, store: Path) -> None:
+        self._configuration.write_text(
+            f"directories.tokendir = {store}\nobjectstore.backend = file\nlog.level = ERROR\n"
+        )
+
+    def locate(self, label: str = "") -> str:
+        """Return the URI of the object with this label, or else of the token."""
+        name = f";object={label}" if label else ""
+        return f"pkcs11:token={self.label}{name}?module-path={SOFTHSM}"
+
+    def read_objects(self) -> list[TokenObject]:
+        """Return the token's objects, even while it is detached."""
+        return token_reader.read_objects(self.store)
+
+    def delete(self, label: str) -> None:
+        """Delete the objects with this label."""
+        for found in self.read_objects():
+            if found.label == label:
+                found.file.unlink()
+
+    def import_signing_key(self, label: str, key: ec.EllipticCurvePrivateKey) -> None:
+        """Import a P-256 key that can only sign, as a key ceremony would."""
+        numbers = key.private_numbers()
+        point = b"\x04" + numbers.public_numbers.x.to_bytes(32, "big") + numbers.public_numbers.y.to_bytes(32, "big")
+        common = {
+            Attribute.TOKEN: True,
+            Attribute.MODIFIABLE: False,
+            Attribute.LABEL: label,
+            Attribute.ID: label.encode(),
+            Attribute.KEY_TYPE: pkcs11.KeyType.EC,
+            Attribute.EC_PARAMS: _P256,
+        }
+        public = {Attribute.CLASS: pkcs11.ObjectClass.PUBLIC_KEY, Attribute.EC_POINT: b"\x04\x41" + point}
+        private = {
+            Attribute.CLASS: pkcs11.ObjectClass.PRIVATE_KEY,
+            Attribute.VALUE: numbers.private_value.to_bytes(32, "big"),
+            **dict.fromkeys((Attribute.SIGN, Attribute.SENSITIVE, Attribute.PRIVATE), True),
+            **dict.fromkeys((Attribute.DECRYPT, Attribute.UNWRAP, Attribute.DERIVE, Attribute.EXTRACTABLE), False),
+        }
+        with in_process.fresh_library(SOFTHSM, self.environment):
+            token = pkcs11.lib(SOFTHSM).get_token(token_label=self.label)
+            with token.open(rw=True, user_pin=PIN) as session:
+                session.create_object({**common, **public})
+                session.create_object({**common, **private})
