@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenMissing,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, key_pairs, objects, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
@@ -154,8 +155,12 @@ class OpenToken:
         if not matches:
             return None
         if len(matches) > 1:
+            finish = offer(
+                "If a rotation was interrupted, finish it with the playbook rotate", "run", playbook="rotate"
+            )
             raise TokenAmbiguous(
-                f"the URI matches several keys; name one by its id=: {objects.describe_private_keys(matches)}"
+                f"the URI matches several keys. {finish}; otherwise name one by its id=: "
+                f"{objects.describe_private_keys(matches)}"
             )
         return self.get_pair(matches[0])
 
