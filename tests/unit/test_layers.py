@@ -93,6 +93,7 @@ SUBJECTS = [
     "_provisioning",
     "_rotation",
     "_status",
+    "_host_survey",
     "_audit",
     "_report",
     "_letters",

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     fleet_keys,
     kept_files,
     key_findings,
+    location_findings,
     named_cas,
     renewal_findings,
     token_findings,
@@ -33,9 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     AuditTime,
     Finding,
-    ObservedCertificate,
-    ObservedHost,
-    ObservedKey,
     ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import (
@@ -46,6 +44,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_s
     find_evidence,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner, RenewalSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    HostSurvey,
+    ObservedCertificate,
+    ObservedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
@@ -100,7 +103,7 @@ class Evaluation:
     unverified_locations: frozenset[tuple[str, str]] = frozenset()
 
 
-def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, settings: AuditSettings) -> Evaluation:
+def evaluate_fleet(hosts: Sequence[HostSurvey], vault: ObservedVault | None, settings: AuditSettings) -> Evaluation:
     """Run every audit check on the hosts and the vault, and return the findings in the order of the checks.
 
     Raises:
@@ -135,7 +138,7 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
     findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)
     findings += fleet_findings.find_expiring_data_recovery_agents(hosts, settings.audit_time)
-    findings += fleet_findings.find_unaudited_locations(hosts)
+    findings += location_findings.evaluate(hosts, vault, settings.inventory)
     unaudited_hosts = frozenset(host.name for host in hosts if host.problem)
     findings += token_findings.find_token_problems(settings.tokens, unaudited_hosts)
 
@@ -147,7 +150,6 @@ def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, s
         host_names = settings.hosts | {host.name for host in hosts}
         findings += vault.findings
         findings += _find_banned_or_replaced_keys(all_keys, vault)
-        findings += fleet_findings.find_lost_keys(hosts, vault, settings.inventory)
         findings += fleet_findings.find_receipts_without_record(hosts, vault)
         findings += agent_findings.find_agent_problems(vault, settings.recovery_groups, settings.audit_time)
         findings += fleet_findings.find_frozen_keys(vault, signing_key_ids)
@@ -179,7 +181,7 @@ def _evaluate_ca_keys(
 
 
 def _collect_signing_evidence(
-    hosts: Sequence[ObservedHost],
+    hosts: Sequence[HostSurvey],
     all_keys: Sequence[ObservedKey],
     vault: ObservedVault | None,
     anchor_pems: Sequence[str],
@@ -278,7 +280,7 @@ def _find_archived_keys_that_sign(
 
 
 def _locate_weak_keys(
-    hosts: Sequence[ObservedHost],
+    hosts: Sequence[HostSurvey],
     all_keys: Sequence[ObservedKey],
     weaknesses: weak_keys.WeakKeys,
     vault: ObservedVault | None,

@@ -16,9 +16,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, names, periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
@@ -32,12 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_f
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import AuditSettings, Evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    Finding,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    HostSurvey,
     ObservedCertificate,
-    ObservedHost,
     ObservedKey,
-    ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
 
@@ -102,7 +102,7 @@ class _CertificateRow:
 
 
 def build_outcome(
-    hosts: Sequence[ObservedHost],
+    hosts: Sequence[HostSurvey],
     vault: ObservedVault | None,
     settings: AuditSettings,
     evaluation: Evaluation,
@@ -190,7 +190,7 @@ def _describe_finding(finding: Finding, match: AcceptanceMatch | None) -> protoc
 
 
 def _build_key_rows(
-    hosts: Sequence[ObservedHost],
+    hosts: Sequence[HostSurvey],
     vault: ObservedVault | None,
     settings: AuditSettings,
     evaluation: Evaluation,
@@ -301,7 +301,7 @@ def _is_key_id_verified(host: str, location: str, key_id: str | None, evaluation
 
 
 def _summarize(
-    hosts: Sequence[ObservedHost],
+    hosts: Sequence[HostSurvey],
     vault: ObservedVault | None,
     finding_rows: Sequence[protocol.FindingRow],
     key_rows: Sequence[protocol.KeyRow],
@@ -339,12 +339,12 @@ def _summarize(
     }
 
 
-def _count_certificates(host: ObservedHost) -> int:
+def _count_certificates(host: HostSurvey) -> int:
     """Count the certificates on a host, excluding CSRs."""
     return sum(certificate.kind == "certificate" for certificate in host.certificates)
 
 
-def _describe_host(host: ObservedHost) -> protocol.HostRow:
+def _describe_host(host: HostSurvey) -> protocol.HostRow:
     """Build an entry of ``hosts`` in audit.json: whether the host was audited, and counts of what was found on it."""
     return {
         "host": host.name,
@@ -354,7 +354,7 @@ def _describe_host(host: ObservedHost) -> protocol.HostRow:
         "certificates": _count_certificates(host),
         "ssh_entries": len(host.ssh_entries),
         "receipts": len(host.receipts),
-        "not_looked_at": list(host.not_looked_at),
+        "not_looked_at": host.not_looked_at,
     }
 
 
@@ -394,7 +394,7 @@ def _list_repairs(
         if changes:
             # Without the passphrase, the host cannot compare the key ID of an encrypted key.
             key_id = None if key.encrypted else key.key_id
-            path = age_locations.get_file(key.path)
+            path = KeyLocation.parse(key.path).file or key.path
             repairs[key.host, path] = {"key": path, "key_id": key_id, **changes}
 
     by_host: dict[str, list[protocol.Repair]] = {}

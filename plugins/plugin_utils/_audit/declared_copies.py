@@ -14,7 +14,8 @@ from collections.abc import Collection, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
 
 
 def are_deliberate(

@@ -20,10 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
-    ObservedVault,
 )
 
 #: The valid statements of a usage. Any other value is ignored.

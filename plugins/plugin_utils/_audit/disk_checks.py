@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden, VaultMoved, VaultReadOnly
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import disk_findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedHost, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     keys_in_use,
     slot_checks,
@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -32,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _NotesByHost = Mapping[str, Sequence[SlotNote]]
 
 
-def check_fleet(vault: Vault, hosts: Sequence[ObservedHost], observed: ObservedVault) -> ObservedVault:
+def check_fleet(vault: Vault, hosts: Sequence[HostSurvey], observed: ObservedVault) -> ObservedVault:
     """Return the vault's facts with the checked notes, the disk keys in use, and the findings about volumes."""
     notes_by_host = dict(observed.survey.slot_notes)
     reports = {}

@@ -15,19 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
     FleetCertificateRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import SUCCESSOR
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
-    declared_usage,
-    host_rows,
-    kept_files,
-    key_findings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    ObservedCertificate,
-    ObservedHost,
-    ObservedKey,
-    ObservedVault,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, kept_files, key_findings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    HostSurvey,
+    ObservedCertificate,
+    ObservedKey,
+)
 
 COMPROMISED = "compromised"
 ACTIVE = "active"
@@ -64,7 +60,7 @@ def find_key_state(key: ObservedKey, vault: ObservedVault | None) -> str | None:
     return None
 
 
-def list_certificates(hosts: Sequence[ObservedHost]) -> list[FleetCertificateRow]:
+def list_certificates(hosts: Sequence[HostSurvey]) -> list[FleetCertificateRow]:
     """List each certificate once. Copies must agree in every detail, so that no host describes another's."""
     rows: dict[tuple[object, ...], FleetCertificateRow] = {}
     for host in hosts:
@@ -101,7 +97,7 @@ def _describe_certificate(certificate: ObservedCertificate) -> FleetCertificateR
     return cast(FleetCertificateRow, vars(row))
 
 
-def list_disk_keys(hosts: Sequence[ObservedHost], vault: ObservedVault | None) -> list[DiskKeyRow]:
+def list_disk_keys(hosts: Sequence[HostSurvey], vault: ObservedVault | None) -> list[DiskKeyRow]:
     """List the current disk key of each volume of these hosts."""
     if vault is None:
         return []

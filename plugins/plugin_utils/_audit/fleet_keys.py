@@ -18,8 +18,10 @@ from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, host_rows, weak_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, weak_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 
 
 class _Claim(NamedTuple):
@@ -47,7 +49,7 @@ class PublicKeys:
     unverified_locations: frozenset[tuple[str, str]] = frozenset()
 
 
-def collect_public_keys(hosts: Sequence[ObservedHost]) -> PublicKeys:
+def collect_public_keys(hosts: Sequence[HostSurvey]) -> PublicKeys:
     """Collect the distinct public keys of all hosts, and check the reported key IDs and algorithms against them."""
     verified: dict[str, tuple[str | None, str | None]] = {}
     claimed: dict[str, tuple[str | None, str | None]] = {}
@@ -76,7 +78,7 @@ def collect_public_keys(hosts: Sequence[ObservedHost]) -> PublicKeys:
     return PublicKeys(claimed | verified, tuple(contradictions), frozenset(unverified_locations))
 
 
-def _list_claims(hosts: Sequence[ObservedHost]) -> Iterator[_Claim]:
+def _list_claims(hosts: Sequence[HostSurvey]) -> Iterator[_Claim]:
     """Yield the key ID, algorithm and public key that the hosts report for each private or public key."""
     for host in hosts:
         for key in host.keys:

@@ -2,70 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Convert the results of ``private_key_info`` into the audit's dataclasses.
-
-A host may be malicious or broken, so the protocol's types check only the names of members here; the values are not
-trusted. A malformed row is skipped, the other rows still count, and the host is reported as not audited. A bad result
-never stops the audit of other hosts. Nothing is verified here; ``proof_of_signing.py`` verifies the evidence that
-freezes a key.
-
-Everything that a host sends enters the audit here, so it is sanitized here:
-
-1. All text is escaped (``names.escape_controls``), so that terminals, logs and pages display it literally, without
-   control characters, line breaks or changes of the writing direction.
-2. The content of each row is bounded, and so is the number of algorithms per host. The number of rows is bounded when
-   they reach the controller (plugin_utils/_tasks/private_key_info.py).
-"""
+"""Read the surveys of all hosts for the audit, and link each key to its certificates on other hosts."""
 
 from __future__ import annotations
 
-import base64
-import binascii
-import functools
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple, cast
+from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import host_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows, reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    Extent,
+    HostSurvey,
+    NotSearched,
     ObservedCertificate,
-    ObservedHost,
     ObservedKey,
-    ObservedReceipt,
-    ObservedValidity,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 
-#: A SHA-256 digest in hexadecimal, such as a key ID.
-_SHA256_HEX = re.compile(r"[0-9a-f]{64}")
-_NO_FACTS = "no facts: the host was not reached, or its task failed"
-#: The highest event number that a receipt may contain.
-_MAX_EVENT_NUMBER = 2**53
 #: The most certificates from other hosts that are attached to one key.
 _MAX_REMOTE_CERTIFICATES = 100
 #: The most distinct algorithms that one host may report.
 _MAX_ALGORITHMS = 32
-#: The item of every key that is not in ``keyops_keys``. Nearly all keys share it.
-_UNDECLARED: DeclaredKey = {}
-_PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
+_Key = TypeVar("_Key", bound=ObservedKey)
 
 
-class _KeptFile(NamedTuple):
-    """A file or token object that this collection keeps on purpose; ``key`` is the key to which a kept key belongs."""
-
-    path: str
-    kind: str
-    key_id: str | None
-    key: str | None
-
-
-def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[ObservedHost, ...]:
+def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSurvey, ...]:
     """Parse and sanitize each host's result of the module private_key_info, and return the hosts sorted by name.
 
     Args:
@@ -79,7 +42,7 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
     return _link_certificates_across_hosts(hosts)
 
 
-def _link_certificates_across_hosts(hosts: Sequence[ObservedHost]) -> tuple[ObservedHost, ...]:
+def _link_certificates_across_hosts(hosts: Sequence[HostSurvey]) -> tuple[HostSurvey, ...]:
     """Return copies of the hosts in which each key also lists its certificates on other hosts."""
     certificates_by_key: dict[str, list[ObservedCertificate]] = {}
     for host in hosts:
@@ -93,9 +56,7 @@ def _link_certificates_across_hosts(hosts: Sequence[ObservedHost]) -> tuple[Obse
     return tuple(completed)
 
 
-def _attach_remote_certificates(
-    key: ObservedKey, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]
-) -> ObservedKey:
+def _attach_remote_certificates(key: _Key, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]) -> _Key:
     """Return the key with its certificates from other hosts attached, without duplicates."""
     if not key.key_id:
         return key
@@ -131,429 +92,33 @@ def _identify_content(certificate: ObservedCertificate) -> tuple[object, ...]:
     )
 
 
-def _load_host(name: str, result: Any, declared: Any) -> ObservedHost:
-    """Parse one host's result of the module private_key_info, first loading any part that was moved to disk.
-
-    ``declared`` is the inventory's list of private keys for the host. If the module failed, the returned host has only
-    the reason.
-    """
+def _load_host(name: str, result: Any, declared: Any) -> HostSurvey:
+    """Parse one host's result of the module private_key_info, first loading any part that was moved to disk."""
     try:
         result = spool.take(result)
     except FileError as error:
-        return ObservedHost(name, problem=str(error))
-
-    problem = explain_failure(result)
-    if problem:
-        return ObservedHost(name, problem=problem)
-    if not isinstance(result.get("results"), (list, tuple)):
-        return ObservedHost(name, problem=_NO_FACTS)
-    return _read_host(name, result, declared)
+        return HostSurvey.without_answer(name, str(error))
+    return _limit_algorithms(reading.read_host(name, result, declared))
 
 
-def explain_failure(result: Any) -> str | None:
-    """Return why a module gave no usable result on a host, or None if it succeeded.
+def _limit_algorithms(host: HostSurvey) -> HostSurvey:
+    """Return the survey with the algorithm of keys set to ``unknown`` once the host has reported too many others.
 
-    With ``failed_when: false``, a failed result is not marked as failed. However, every failure of a module of this
-    collection has an ``error_class``.
+    Such keys count as malformed. Each algorithm becomes a time series in the metrics and a filter choice in the report,
+    so their number is bounded.
     """
-    if not isinstance(result, Mapping):
-        return _NO_FACTS
-    has_failed = result.get("failed") or result.get("unreachable") or "error_class" in result
-    if has_failed or "results" not in result:
-        return host_rows.read_message(result.get("msg")) or _NO_FACTS
-    return None
-
-
-def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedHost:
-    """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
-
-    ``declared`` is the inventory's list of private keys for the host.
-    """
-    reader = host_rows.RowReader(result)
-    certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))
-    certificates += reader.read_rows(
-        "certificate_requests", lambda row: _read_certificate(name, row, "certificate request")
-    )
-    kept = {(file.path, file.key_id): file for file in reader.read_rows("kept_files", _read_kept_file)}
-    if kept:
-        certificates = [_mark_kept_certificate(certificate, kept) for certificate in certificates]
-    installed = dict(reader.read_rows("installed_certificates", _read_installed_certificate))
-
-    certificates_by_key: dict[str, list[ObservedCertificate]] = {}
-    for certificate in certificates:
-        certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
-
-    declared_by_path = {}
-    for item in host_rows.read_dicts(declared):
-        if item.get("key"):
-            path = host_rows.read_text(item.get("key")) or ""
-            declared_by_path[path] = _read_declared_key(item)
-
-    def read_existing_key(row: protocol.Row) -> ObservedKey | None:
-        """Parse an entry of the ``results`` of private_key_info, or return None if its key does not exist."""
-        if not _exists(row):
-            return None
-        key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
-        kept_file = kept.get((key.path, key.key_id))
-        if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
-            return key
-        item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", _UNDECLARED), row)
-        return replace(key, kept_as=kept_file.kind, declared=_select_shared_options(item, key))
-
-    keys = reader.read_rows("results", read_existing_key)
-    keys = _limit_algorithms(keys, reader)
-    for key in keys:
-        certificates += key.certificates
-    distinct_certificates = tuple(dict.fromkeys(certificates))
-
-    listed_receipts = reader.read_rows("receipts", lambda row: _read_receipt(name, row))
-    not_looked_at = reader.read_rows("not_looked_at", host_rows.require_text)
-    ssh_entries = reader.read_rows("authorized_keys", _read_ssh_entry)
-    public_keys = reader.read(_read_public_keys, result.get("public_keys"))
-    cut_short = reader.read(_is_search_incomplete, result.get("searched"))
-    absent = reader.read_rows("results", _read_absent_key)
-    volumes = reader.read(volume_reports.parse, result.get("volumes"))
-    return ObservedHost(
-        name=name,
-        keys=tuple(keys),
-        certificates=distinct_certificates,
-        receipts=_merge_receipts(listed_receipts, keys),
-        not_looked_at=tuple(not_looked_at),
-        ssh_entries=tuple(ssh_entries),
-        public_keys=public_keys or {},
-        search_incomplete=bool(cut_short),
-        problem=reader.problem,
-        missing_keys=tuple(absent),
-        volumes=volumes,
-    )
-
-
-def _read_kept_file(row: protocol.KeptFileRow) -> _KeptFile:
-    """Parse an entry of ``kept_files``; raise ValueError if its kind is unknown."""
-    kind = row["kind"]
-    if kind not in (protocol.SUCCESSOR, protocol.PREDECESSOR, protocol.EXPORT, protocol.PUBLIC_FILE):
-        raise ValueError("unknown kind")
-    path = host_rows.require_text(row["path"])
-    return _KeptFile(path, kind, _read_digest(row["key_id"]), host_rows.read_text(row["key"]))
-
-
-def _mark_kept_certificate(
-    certificate: ObservedCertificate, kept: Mapping[tuple[str, str | None], _KeptFile]
-) -> ObservedCertificate:
-    """Return a certificate or CSR with the paths at which it is kept; ``kept`` is by path and key ID."""
-    kept_paths = []
-    for path in (certificate.source, *certificate.other_paths):
-        file = kept.get((path, certificate.key_id))
-        if file and file.kind == protocol.PUBLIC_FILE:
-            kept_paths.append(path)
-    if not kept_paths:
-        return certificate
-    return replace(certificate, kept_paths=tuple(kept_paths))
-
-
-def _select_shared_options(item: DeclaredKey, key: ObservedKey) -> DeclaredKey:
-    """Return the options of an item that also apply to ``key``, its successor or predecessor.
-
-    The item's usage and owner may have changed since that key was generated, so they never contradict it.
-    """
-    names = ["key", "mode", "archive"]
-    if key.usage is None and key.receipt is None:
-        names.append("usage")
-    if str(item.get("owner")) == key.owner:
-        names.append("owner")
-    options = {name: value for name, value in item.items() if name in names}
-    return cast(DeclaredKey, options)
-
-
-def _read_installed_certificate(row: protocol.InstalledCertificateRow) -> tuple[str, ObservedValidity]:
-    """Parse an entry of ``installed_certificates``, and return its key's reference and its validity."""
-    validity = ObservedValidity(
-        path=host_rows.require_text(row["path"]),
-        not_before=host_rows.read_text(row["not_before"]),
-        not_after=host_rows.read_text(row["not_after"]),
-        chain_not_after=host_rows.read_text(row["chain_not_after"]),
-    )
-    return host_rows.require_text(row["key"]), validity
-
-
-def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKey]) -> tuple[ObservedReceipt, ...]:
-    """Return a host's receipts (its local notes that a key was archived), one per key ID.
-
-    Those in ``listed`` come first, followed by any others that are attached to ``keys``.
-    """
-    receipts = {receipt.key_id: receipt for receipt in listed}
-    unlisted = {}
-    for key in keys:
-        if key.receipt and key.key_id not in receipts:
-            unlisted[key.receipt.key_id] = key.receipt
-    receipts.update(unlisted)
-    return tuple(receipts.values())
-
-
-def _exists(row: protocol.Row) -> bool:
-    """Return whether the host reports that the key exists."""
-    return bool(row.get("exists"))
-
-
-def _read_absent_key(row: protocol.Row) -> str | None:
-    """Return the key's path or PKCS#11 URI if a host's report (``row``) says that it does not exist, or else None."""
-    if _exists(row):
-        return None
-    return host_rows.read_text(row.get("key"))
-
-
-def _limit_algorithms(keys: Sequence[ObservedKey], reader: host_rows.RowReader) -> list[ObservedKey]:
-    """Return a host's keys, with the algorithm set to ``unknown`` once the host has reported too many different ones.
-
-    ``reader`` counts such keys as malformed. Each algorithm becomes a time series in the metrics and a filter choice in
-    the report, so their number is bounded.
-    """
+    reader = host_rows.RowReader({})
     accepted: set[str | None] = set()
-    limited = []
-    for key in keys:
+    keys = []
+    for key in host.keys:
         if len(accepted) < _MAX_ALGORITHMS:
             accepted.add(key.algorithm)
         if key.algorithm in accepted:
-            limited.append(key)
+            keys.append(key)
         else:
-            limited.append(replace(key, algorithm=host_rows.UNKNOWN))
+            keys.append(replace(key, algorithm=host_rows.UNKNOWN))
             reader.malformed_count += 1
-    return limited
-
-
-def _is_search_incomplete(statistics: protocol.SearchStatistics | None) -> bool:
-    """Return whether the host reports that its search for keys was incomplete."""
-    return statistics is not None and statistics.get("complete") is False
-
-
-def _read_ssh_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
-    """Return the key ID and location of an entry in an authorized_keys file, or None if the entry has no key."""
-    path = host_rows.read_text(row.get("path"))
-    line = host_rows.read_text(row.get("line"))
-    if not row.get("key_id"):
-        return None
-    key_id = host_rows.read_text(row["key_id"]) or ""
-    return key_id, f"{path}, line {line}"
-
-
-def _read_public_keys(value: Any) -> dict[str, str]:
-    """Convert a host's Base64 public keys to PEM, by key ID."""
-    if value is None:
-        return {}
-    public_keys = {}
-    for reported_id, body in value.items():
-        key_id = host_rows.read_text(reported_id) or ""
-        public_keys[key_id] = _PUBLIC_KEY_PEM.format(host_rows.read_pem(body))
-    return public_keys
-
-
-def _read_key(
-    host: str,
-    row: protocol.Row,
-    certificates_by_key: Mapping[str, list[ObservedCertificate]],
-    declared_by_path: Mapping[str, DeclaredKey],
-    installed_by_path: Mapping[str, ObservedValidity],
-) -> ObservedKey:
-    """Parse a host's report on one private key, and attach its certificates and its settings from the inventory."""
-    path = host_rows.read_text(row.get("key")) or ""
-    key_id = _read_digest(row.get("key_id"))
-    location = path
-    if isinstance(row.get("part"), int):
-        location = f"{path} (key {row['part']})"
-
-    certificate_rows = None
-    receipt_row = None
-    ssh_uses = None
-    evidence = row.get("evidence")
-    if isinstance(evidence, Mapping):
-        certificate_rows = evidence.get("certificates")
-        receipt_row = evidence.get("receipt")
-        ssh_uses = evidence.get("ssh_uses")
-
-    nearby = []
-    if key_id:
-        nearby = _read_nearby_certificates(host, key_id, row.get("algorithm"), certificate_rows)
-
-    receipt = None
-    if receipt_row:
-        receipt = _read_receipt(host, {"key_id": key_id, **receipt_row})
-
-    encrypted = row.get("encrypted")
-    if not isinstance(encrypted, bool):
-        encrypted = None
-
-    return ObservedKey(
-        host=host,
-        location=location,
-        key_id=key_id,
-        algorithm=host_rows.read_algorithm(row.get("algorithm")),
-        public_key=host_rows.read_pem(row.get("public_key")),
-        usage=host_rows.read_name(row.get("usage")),
-        container=host_rows.read_text(row.get("container")),
-        encrypted=encrypted,
-        mode=host_rows.read_mode(row.get("mode")),
-        owner=host_rows.read_text(row.get("owner")),
-        group=host_rows.read_text(row.get("group")),
-        modified=host_rows.read_text(row.get("modified")),
-        certificates=_merge_certificates(certificates_by_key.get(key_id or "", ()), nearby),
-        ssh_uses=host_rows.require_texts(ssh_uses) or (),
-        receipt=receipt,
-        refusal=_read_error_message(row.get("refusal")),
-        error=_read_error_message(row.get("error")),
-        declared=_resolve_numeric_owner(declared_by_path.get(path, _UNDECLARED), row),
-        path=path,
-        allows_everything=_allows_everything(row.get("token")),
-        has_hard_links=row.get("hard_links") not in (None, 1),
-        installed=installed_by_path.get(path),
-    )
-
-
-def _read_nearby_certificates(host: str, key_id: str, algorithm: object, rows: object) -> list[ObservedCertificate]:
-    """Parse the certificates and CSRs that a host reports together with a key, skipping those for other keys."""
-    certificates = []
-    for row in host_rows.read_dicts(rows)[: host_rows.MAX_ITEMS_PER_ROW]:
-        if row.get("for_this_key", True):
-            kind = host_rows.read_text(row.get("kind")) or "certificate"
-            certificates.append(_read_certificate(host, {**row, "key_id": key_id, "algorithm": algorithm}, kind))
-    return certificates
-
-
-def _read_digest(value: object) -> str | None:
-    """Return the value if it is a SHA-256 digest in lower-case hexadecimal, and otherwise None."""
-    if isinstance(value, str) and _SHA256_HEX.fullmatch(value):
-        return value
-    return None
-
-
-def _allows_everything(token: object) -> bool:
-    """Return whether a key's PKCS#11 attributes let it both sign and decrypt."""
-    if not isinstance(token, Mapping):
-        return False
-    attributes = token.get("attributes")
-    return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
-
-
-def _read_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Return a private key's inventory settings in their canonical spelling, or unchanged if they are invalid."""
-    try:
-        return typed.normalize_declared_key(item)
-    except OptionError:
-        # The roles reject such an item. Here it must not stop the audit of all hosts, so it is used unconverted.
-        return cast(DeclaredKey, dict(item))
-
-
-def _resolve_numeric_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
-    """Return a key's inventory settings with a numeric ``owner`` or ``group`` replaced by its name.
-
-    A number is replaced only if it is the key file's actual UID or GID in the host's report (``row``).
-    """
-    names: dict[str, str | None] = {}
-    if "owner" in item and str(item["owner"]) == str(row.get("uid")):
-        names["owner"] = host_rows.read_text(row.get("owner"))
-    if "group" in item and str(item["group"]) == str(row.get("gid")):
-        names["group"] = host_rows.read_text(row.get("group"))
-    if not names:
-        return item
-    return cast(DeclaredKey, {**item, **names})
-
-
-def _merge_certificates(
-    searched: Sequence[ObservedCertificate], nearby: Sequence[ObservedCertificate]
-) -> tuple[ObservedCertificate, ...]:
-    """Return a key's certificates from the host-wide search, then those next to the key that the search missed."""
-    if not nearby:
-        return tuple(searched)
-
-    known = set()
-    for certificate in searched:
-        for path in (certificate.source, *certificate.other_paths):
-            known.add((path, certificate.kind, certificate.subject, certificate.not_after))
-
-    merged = list(searched)
-    for certificate in nearby:
-        if (certificate.source, certificate.kind, certificate.subject, certificate.not_after) not in known:
-            merged.append(certificate)
-    return tuple(merged)
-
-
-def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> ObservedCertificate:
-    """Parse a host's untrusted description of one certificate or CSR; ``kind`` says which of the two it is."""
-    key_usage = row.get("key_usage")
-    extended_key_usage = row.get("extended_key_usage")
-    paths = host_rows.require_texts(row.get("paths"))
-    if not paths:
-        source = host_rows.read_text(row.get("source")) or ""
-        paths = (source,)
-
-    return ObservedCertificate(
-        host=host,
-        source=paths[0],
-        kind=kind,
-        key_id=host_rows.read_text(row.get("key_id")) or "",
-        key_usage=_intern(host_rows.require_texts(key_usage)),
-        extended_key_usage=_intern(host_rows.require_texts(extended_key_usage)),
-        subject=host_rows.read_text(row.get("subject")) or "",
-        not_before=host_rows.read_text(row.get("not_before")),
-        not_after=host_rows.read_text(row.get("not_after")),
-        ca=bool(row.get("ca")),
-        other_paths=paths[1:],
-        der=_read_der(row.get("content")),
-        algorithm=_intern_text(host_rows.read_algorithm(row.get("algorithm"))),
-        issuer=_intern_text(host_rows.read_text(row.get("issuer"))),
-        serial=host_rows.read_text(row.get("serial")),
-        signature_algorithm=_intern_text(host_rows.read_oid(row.get("signature_algorithm"))),
-    )
-
-
-@functools.lru_cache(maxsize=256)
-def _intern(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
-    """Return a cached tuple equal to ``usages``, to save memory: nearly all certificates have one of a few."""
-    return usages
-
-
-@functools.lru_cache(maxsize=1024)
-def _intern_text(text: str | None) -> str | None:
-    """Return a cached string equal to ``text``, to save memory: a fleet has few issuers and algorithms."""
-    return text
-
-
-def _read_der(text: object) -> bytes:
-    """Decode the Base64 content of a certificate or CSR. Return empty bytes if it is missing or malformed."""
-    if not isinstance(text, str):
-        return b""
-    try:
-        return base64.b64decode(text, validate=True)
-    except (ValueError, binascii.Error):
-        return b""
-
-
-def _read_receipt(host: str, row: Mapping[str, object]) -> ObservedReceipt | None:
-    """Parse the receipt that a host keeps for an archived key.
-
-    Return None unless it has a valid key ID and a valid digest of the encrypted key.
-    """
-    key_id = _read_digest(row.get("key_id"))
-    sealed_key = _read_digest(row.get("sealed_key"))
-    if key_id is None or sealed_key is None:
-        return None
-
-    log_number = row.get("log_number")
-    if not isinstance(log_number, int) or not 0 <= log_number <= _MAX_EVENT_NUMBER:
-        log_number = 0
-
-    return ObservedReceipt(
-        host=host,
-        key_id=key_id,
-        sealed_key=sealed_key,
-        usage=host_rows.read_text(row.get("usage")) or "",
-        log_number=log_number,
-        log_digest=_read_digest(row.get("log_digest")) or "",
-        is_removed=row.get("removed") is True,
-    )
-
-
-def _read_error_message(error: object) -> str | None:
-    """Return the escaped message of an error that a host reported, or None."""
-    if not isinstance(error, Mapping):
-        return None
-    return host_rows.read_text(error.get("message"))
+    if not reader.problem:
+        return host
+    malformed = () if host.problem else (NotSearched(Extent.HOST, reader.problem),)
+    return replace(host, keys=tuple(keys), not_searched=(*malformed, *host.not_searched))

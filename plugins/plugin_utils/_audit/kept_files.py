@@ -11,10 +11,10 @@ stored at any other path is not kept. Kept certificates remain evidence of a key
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR, SUCCESSOR
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
-    ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 

@@ -18,7 +18,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
     AGE,
     AGE_EMBEDDED,
@@ -40,12 +39,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     AuditTime,
     Finding,
-    ObservedCertificate,
-    ObservedKey,
     ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    ObservedCertificate,
+    ObservedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import (
     Policy,
@@ -77,21 +78,6 @@ _ARCHIVE_UNSUPPORTED = {
     TSS2: "It is lost with its TPM. Encrypt its data to an archived key too, and accept this finding.",
 }
 _DECLARE_AGE_FILE = "Add it to keyops_keys with format: age, and run the playbook archive before it is lost."
-_AGE_UNREADABLE = (
-    "Repair it if it is damaged. Only X25519 identities can be archived: encrypt its data to one of those too, and "
-    "accept this finding."
-)
-#: By container, the remedy for a key without a key ID.
-_UNREADABLE = {
-    AGE: _AGE_UNREADABLE,
-    AGE_EMBEDDED: _AGE_UNREADABLE,
-    TSS2: "If the program that uses it still works, accept this finding.",
-}
-_UNSUPPORTED = (
-    "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
-    f"keys. Check that it is not a copy of a managed or stolen key: {KEY_ID_BY_HAND}. If it is no such copy, keep the "
-    "file, and accept this finding."
-)
 _AWAIT_RETENTION = (
     "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "
     "the key. rotate removes it only if keyops_rotate_keep or the policy sets a period."
@@ -150,12 +136,7 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
     """Yield all audit findings for one private key at one location."""
     yield from _evaluate_file(key, usage, context)
     if key.key_id is None:
-        if key.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
-            detail = key.error or "its public key cannot be read without a passphrase"
-            finding = _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
-            remedy = _UNSUPPORTED if key.is_unsupported else _UNREADABLE.get(key.container or "", "")
-            yield replace(finding, remedy=remedy)
-        return
+        return  # location_findings.py reports it
 
     if key.key_id not in context.signing_key_ids:
         yield from _evaluate_usage(key, usage, context.vault)
@@ -356,7 +337,7 @@ def _needs_certificate(key: ObservedKey, vault: ObservedVault | None) -> bool:
     if key.container in (AGE, AGE_EMBEDDED, WIREGUARD, TSS2):
         return False
     is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
-    if is_ssh_key or key.on_token or key.kept_as or kept_files.is_predecessor(key, vault):
+    if is_ssh_key or not key.is_in_file or key.kept_as or kept_files.is_predecessor(key, vault):
         return False
     return not key.declared or "request" in key.declared
 

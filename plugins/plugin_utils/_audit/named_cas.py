@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
 )
@@ -72,7 +72,7 @@ def _list_own_cas(items: object) -> Iterator[Mapping[str, Any]]:
 def _build_ca(host: object, key: object, certificate: object) -> NamedCa:
     """Return a CA, with an empty key if that is not a location: the roles report it, and it may be a pasted secret."""
     location = str(key or "")
-    if reference.is_token(location):
+    if KeyLocation.parse(location).file is None:
         location = location.partition("?")[0]
     elif not os.path.isabs(location):
         location = ""
@@ -98,7 +98,7 @@ def observe(
         key = _find_scanned(ca, key, index) or key
         keys.append(key)
 
-        if key.algorithm and (key.on_token or key.mode is not None):
+        if key.algorithm and (not key.is_in_file or key.mode is not None):
             continue
         if ca.host:
             remedy = "audit that host too, with the key in keyops_audit_paths or its token in keyops_audit_tokens"
@@ -119,7 +119,8 @@ def _find_scanned(ca: NamedCa, key: ObservedKey, index: Mapping[str, Sequence[Ob
 
 def _is_at(key: ObservedKey, location: str) -> bool:
     """Return whether a scanned key is at a path, or has all the attributes by which a URI selects a key."""
-    if not (key.on_token and reference.is_token(location)):
+    # In the released result of a search, a key on a token has a URI with all its attributes.
+    if not (TOKEN.matches(key.path) and TOKEN.matches(location)):
         return key.path == location
     try:
         named = uri.parse(location)

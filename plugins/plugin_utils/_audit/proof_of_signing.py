@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
 )

@@ -13,15 +13,14 @@ from collections.abc import Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    Finding,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
     ObservedValidity,
-    ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     InstalledCertificate,

@@ -24,10 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedKey, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
@@ -135,7 +136,7 @@ class Planner:
         if self._vault and key.key_id in self._vault.departed:
             return _explain_departure(key)
         if not _is_rotatable(key):
-            return _RENEW_BY_PROVISIONING if key.on_token else _RENEW_MANUALLY
+            return _RENEW_MANUALLY if key.is_in_file else _RENEW_BY_PROVISIONING
 
         options = self._build_options(key)
         if options.certificate is None:
@@ -269,7 +270,7 @@ def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
 
 def _is_rotatable(key: ObservedKey) -> bool:
     """Return whether a rotation does not skip this key's item."""
-    if not key.on_token:  # Selecting an item also validates it, which would double the cost of a finding.
+    if key.is_in_file:  # Selecting an item also validates it, which would double the cost of a finding.
         return key.declared.get("state") != "absent"
 
     without_issuer = key.declared.copy()

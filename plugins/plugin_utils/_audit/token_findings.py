@@ -10,8 +10,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, gathered_facts, host_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows, reading
 
 #: The most failing probes that are reported for one host.
 _MAX_FAILING_PROBES = 1000
@@ -32,7 +33,7 @@ class ProbeResults:
 
 def read_probes(result: Any) -> ProbeResults:
     """Extract the failed security tests of PKCS#11 tokens from one host's untrusted result of hsm_info."""
-    problem = gathered_facts.explain_failure(result)
+    problem = reading.explain_failure(result)
     if problem:
         return ProbeResults(problem=problem)
 

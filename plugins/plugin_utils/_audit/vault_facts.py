@@ -25,11 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    Finding,
-    ObservedReceipt,
-    ObservedVault,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage

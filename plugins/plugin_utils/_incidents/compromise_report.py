@@ -6,16 +6,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import IdentifiedKey, NotSearched
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: A heading and its lines.
@@ -130,34 +131,22 @@ def list_steps_for_trust(status: RevocationStatus, registered_ca_keys: set[str])
     return steps
 
 
-def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], is_declared: bool) -> list[str]:
-    """Return the host and path of each copy of these keys that the searches of the hosts' files found.
-
-    Args:
-        searches: The search results by host name.
-        is_declared: True lists only the files that the Ansible inventory configures as keys; False only the others.
-    """
-    copies = []
-    for host, search in searches.items():
-        for key in search.keys:
-            if key.key_id and key.key_id in key_ids and key.is_declared == is_declared:
-                copies.append(f"{host}:{key.path} (key {key.key_id[:16]})")
-    return copies
+def describe_copies(keys: Iterable[IdentifiedKey]) -> list[str]:
+    """Return the host, path and short ID of each key."""
+    return [f"{key.host}:{key.path} (key {key.key_id[:16]})" for key in keys]
 
 
-def list_unchecked(searches: Mapping[str, SearchResult]) -> Iterator[str]:
+def list_unchecked(fleet: FleetCopies) -> Iterator[str]:
     """Yield a line for each key that could not be identified, and for each path that was not searched.
 
     None is left out, because each may be a usable copy of a stolen key.
     """
-    for host, search in searches.items():
-        for key in search.keys:
-            part = key.row.get("part")
-            location = f"{key.path} (key {part})" if isinstance(part, int) else key.path
-            if key.support_problem:
+    for host, copies in fleet.items():
+        for location in copies.unchecked:
+            if isinstance(location, NotSearched):
+                yield f"{host}: {location.problem}"
+            elif location.is_unsupported:
                 advice = f"First check that it is not a stolen key: {KEY_ID_BY_HAND}"
-                yield f"{host}:{location}: {advice}. The host reports: {key.support_problem}"
-            elif not key.key_id:
-                yield f"{host}:{location}: encrypted or unreadable"
-        for omission in search.omissions:
-            yield f"{host}: {omission}"
+                yield f"{host}:{location.location}: {advice}. The host reports: {location.problem}"
+            else:
+                yield f"{host}:{location.location}: encrypted or unreadable"

@@ -6,16 +6,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import list_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import (
-    SearchResult,
-    explain_token_access,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    IdentifiedKey,
+    NotSearched,
+    UnreadableKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, stolen_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import describe_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
 
 
 def explain_undecided(key_ids: Sequence[str]) -> str:
@@ -36,109 +37,97 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
         yield explain_undecided(undecided)
 
 
-def list_for_hosts(searches: Mapping[str, SearchResult], key_ids: set[str], only_copies: set[str]) -> Iterator[str]:
-    """Yield the steps for the hosts that were not reached, that still have a stolen key, or on which a task failed.
+def list_for_hosts(fleet: FleetCopies, only_copies: Collection[str]) -> Iterator[str]:
+    """Yield the steps for the hosts that were not reached, or that still have a stolen key.
 
     Args:
-        key_ids: The stolen keys.
-        only_copies: Those of them that may be needed to decrypt data, and that nobody can recover.
+        only_copies: The stolen keys that may be needed to decrypt data, and that the agents cannot recover.
     """
-    unreached = [name for name, search in searches.items() if search.problem]
+    unreached = [name for name, copies in fleet.items() if copies.problem]
     if unreached:
         text = f"Make {', '.join(unreached)} reachable, and run this again with that host included."
         for name in unreached:
             offer(text, "reach_host", host=name)
         yield text
 
-    in_use = list_copies(searches, key_ids, is_declared=True)
+    in_use = stolen_copies.list_in_use(fleet)
     if in_use:
-        yield offer(f"Fix what prevented the rotation of {', '.join(in_use)}, and run this again.", "repeat")
+        yield offer(f"Fix what prevented the rotation of {_join(in_use)}, and run this again.", "repeat")
 
-    whole_files = _select_whole_files(searches)
-    removable = list_copies(whole_files, key_ids - only_copies, is_declared=False)
-    if removable:
-        remove = _offer_for_copies(f"Remove {', '.join(removable)}", "remove_file", whole_files, key_ids - only_copies)
-        yield f"{remove}, or add it to keyops_keys, and run this again."
+    others = stolen_copies.list_others(fleet)
+    yield from _list_for_removal([key for key in others if key.key_id not in only_copies])
 
-    yield from _list_for_shared_files(searches, key_ids - only_copies)
-
-    needed = list_copies(searches, only_copies, is_declared=False)
+    needed = [key for key in others if key.key_id in only_copies]
     if needed:
-        decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", searches, only_copies)
+        decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", needed)
         archive = offer("make it recoverable with the playbook archive", "run", playbook="archive")
-        is_whole = needed == list_copies(whole_files, only_copies, is_declared=False)
-        removal = "remove it" if is_whole else "delete only that key from its file"
+        removal = "delete only that key from its file" if any(key.may_share_file for key in needed) else "remove it"
         yield (
-            f"Keep {', '.join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
+            f"Keep {_join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
             f"this may be the only usable copy. {decrypt}, or {archive}. Then {removal}, and run this again."
         )
 
-    failed = [name for name, search in searches.items() if search.failure]
-    if failed:
-        yield offer(f"Fix the failure on {', '.join(failed)}, and run this again.", "repeat")
+
+def list_for_failures(hosts: Collection[str]) -> Iterator[str]:
+    """Yield the step for the hosts on which the replacement of keys has failed."""
+    if hosts:
+        yield offer(f"Fix the failure on {', '.join(hosts)}, and run this again.", "repeat")
 
 
-def list_for_old_libraries(searches: Mapping[str, SearchResult]) -> list[str]:
+def list_for_old_libraries(fleet: FleetCopies) -> list[str]:
     """Return a step for each host that has post-quantum keys, but cannot tell whether one of them is stolen."""
     steps = []
-    for host, search in searches.items():
-        problems = [key.library_problem for key in search.keys if key.library_problem]
-        if problems:
+    for host, copies in fleet.items():
+        if copies.needing_library:
+            problem = copies.needing_library[0].problem
             repeat = offer("Then run this again", "repeat")
-            steps.append(f"{host} may have the stolen key, but cannot identify {problems[0]}. {repeat}.")
+            steps.append(f"{host} may have the stolen key, but cannot identify {problem}. {repeat}.")
     return steps
 
 
-def list_for_unreadable_keys(searches: Mapping[str, SearchResult]) -> Iterator[str]:
-    """Yield a step for each key in keyops_keys that its host cannot read, unless it only needs a newer library.
-
-    Any of them may be a stolen key that is in use: the vault does not know every location of a signing key.
-    """
-    for host, search in searches.items():
-        for key in search.keys:
-            if key.is_declared and key.read_problem and not key.library_problem:
-                remedy = _explain_unreadable_key(host, key.path)
-                yield f"{host} may use a stolen key, but cannot read {key.read_problem}. {remedy}. Then run this again."
+def list_for_unreadable_keys(fleet: FleetCopies) -> Iterator[str]:
+    """Yield a step for each key in keyops_keys that its host cannot read, unless it only needs a newer library."""
+    for host, copies in fleet.items():
+        for key in copies.unseen_in_use:
+            remedy = _explain_unreadable_key(host, key)
+            yield f"{host} may use a stolen key, but cannot read {key.problem}. {remedy}. Then run this again."
 
 
-def _explain_unreadable_key(host: str, location: str) -> str:
+def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
     """Return how to make a key readable, or how to do without it."""
-    if reference.is_token(location):
-        return explain_token_access()
+    if isinstance(key, NotSearched) or host_keys.needs_pin(key.path):
+        return host_keys.explain_access(key.path)
 
     correct = offer("Correct its passphrase in keyops_keys", "correct")
-    restore = offer("restore the file", "restore_file", host=host, path=location)
-    move = offer("Otherwise move it to another directory", "move_file", host=host, path=location)
+    restore = offer("restore the file", "restore_file", host=host, path=key.path)
+    move = offer("Otherwise move it to another directory", "move_file", host=host, path=key.path)
     generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
     return f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for that"
 
 
-def _select_whole_files(searches: Mapping[str, SearchResult]) -> dict[str, SearchResult]:
-    """Return the searches with only the keys that have a file to themselves."""
-    selected = {}
-    for host, search in searches.items():
-        selected[host] = replace(search, keys=tuple(key for key in search.keys if not key.may_share_file))
-    return selected
+def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[str]:
+    """Yield one step for the copies that have a file to themselves, and one for each whose file must be kept."""
+    whole_files = [key for key in keys if not key.may_share_file]
+    if whole_files:
+        remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
+        yield f"{remove}, or add it to keyops_keys, and run this again."
+
+    for key in keys:
+        if key.may_share_file:
+            name = "the key" if key.part is None else f"key number {key.part}"
+            text = f"Replace or delete only {name} in {key.host}:{key.path}, and keep the rest of that file"
+            yield f"{offer(text, 'investigate', key_id=key.key_id)}. Then run this again."
 
 
-def _list_for_shared_files(searches: Mapping[str, SearchResult], key_ids: set[str]) -> Iterator[str]:
-    """Yield a step for each undeclared copy of these keys whose file must not be deleted."""
-    for host, search in searches.items():
-        for key in search.keys:
-            if key.key_id in key_ids and not key.is_declared and key.may_share_file:
-                part = key.row.get("part")
-                name = f"key number {part}" if isinstance(part, int) else "the key"
-                text = f"Replace or delete only {name} in {host}:{key.path}, and keep the rest of that file"
-                yield f"{offer(text, 'investigate', key_id=str(key.key_id))}. Then run this again."
-
-
-def _offer_for_copies(text: str, action: str, searches: Mapping[str, SearchResult], key_ids: set[str]) -> str:
-    """Offer an action for each copy of these keys that keyops_keys does not list, and return the text."""
-    for host, search in searches.items():
-        for key in search.keys:
-            if key.key_id in key_ids and not key.is_declared:
-                offer(text, action, host=host, path=key.path)
+def _offer_for_copies(text: str, action: str, keys: Iterable[IdentifiedKey]) -> str:
+    """Offer an action for each key, and return the text."""
+    for key in keys:
+        offer(text, action, host=key.host, path=key.path)
     return text
+
+
+def _join(keys: Iterable[IdentifiedKey]) -> str:
+    return ", ".join(describe_copies(keys))
 
 
 def explain_stolen_agents(names: Sequence[str]) -> str:

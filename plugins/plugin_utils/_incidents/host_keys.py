@@ -2,35 +2,31 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Determine a host's keys from the vault, and from a search of the host's files."""
+"""Determine a host's keys and their certificates, from the vault and from the host's survey."""
 
 from __future__ import annotations
 
+import base64
 import contextlib
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
-from typing import Any, TypedDict
+from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
     FormatError,
     OptionError,
     RecoveryError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     location_notes,
     signing_register,
     token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -113,158 +109,24 @@ def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
     return sorted(host for host, state in states.items() if not state.is_out_of_service)
 
 
-class SearchRow(TypedDict, total=False):
-    """The members of a row of private_key_info that are read later. Their values are not validated."""
-
-    algorithm: object
-    container: object
-    part: object
-    embedded: object
-    encrypted: object
-    usage: object
-    evidence: object
-    error: object
+def list_certificates(found: HostSurvey, key_ids: Collection[str]) -> list[KnownCertificate]:
+    """Return the certificates of these keys that the search of a host has found."""
+    texts = []
+    for certificate in found.certificates:
+        if certificate.kind == "certificate" and certificate.key_id in key_ids and certificate.der:
+            texts.append(base64.b64encode(certificate.der).decode("ascii"))
+    return key_notes.decode_certificates(found.name, texts, key_ids)
 
 
-@dataclass(frozen=True)
-class FoundKey:
-    """A key in a file or on a token of a host.
-
-    Attributes:
-        is_declared: Whether the key is in keyops_keys.
-        row: The key's row in the result of private_key_info.
-    """
-
-    path: str
-    key_id: str | None
-    is_declared: bool
-    row: SearchRow = field(repr=False, compare=False)
-
-    @property
-    def may_share_file(self) -> bool:
-        """Whether deleting the key's file could delete other keys, or a program's configuration."""
-        if self.row.get("part") is not None or self.row.get("embedded") or age_locations.is_identity(self.path):
-            return True
-        return self.row.get("container") in IN_CONFIGURATION
-
-    @property
-    def read_problem(self) -> str | None:
-        """The key's location and why the host cannot identify it; None if it has an ID."""
-        if self.key_id:
-            return None
-        error = self.row.get("error")
-        return _format_error(self.path, error if isinstance(error, Mapping) else {"message": "unreadable"})
-
-    @property
-    def support_problem(self) -> str | None:
-        """Why the host cannot identify this post-quantum key, such as a missing seed; None for any other key."""
-        error = self.row.get("error")
-        if self.key_id or not self.row.get("algorithm") or not isinstance(error, Mapping):
-            return None
-        return _format_error(self.path, error)
-
-    @property
-    def library_problem(self) -> str | None:
-        """Why the host's library cannot read this post-quantum key, with the remedy; None for any other key."""
-        error = self.row.get("error")
-        if not isinstance(error, Mapping) or error.get("class") != AlgorithmUnavailable.__name__:
-            return None
-        return _format_error(self.path, error)
-
-    @property
-    def evidence(self) -> Mapping[str, object]:
-        """The signs of the key's usage that the host reported, such as its certificates; empty if there are none."""
-        evidence = self.row.get("evidence")
-        return evidence if isinstance(evidence, Mapping) else {}
-
-    @property
-    def reason_to_keep(self) -> str | None:
-        """Why the host assumes that data may be encrypted to this key; None if the key was used only for signing."""
-        reason = self.evidence.get("may_have_encrypted", "the search did not examine its usage")
-        return None if reason is None else str(reason)
+def needs_pin(path: str) -> bool:
+    """Return whether a PIN unlocks the key at this location."""
+    return KeyLocation.parse(path).capabilities.unlocked_by == "pin"
 
 
-@dataclass(frozen=True)
-class SearchResult:
-    """A host's report of its keys and certificates.
-
-    Attributes:
-        certificates: The DER certificates in base64.
-        omissions: A message for each path that was not searched.
-        problem: Why the search is incomplete, or None.
-        failure: The error from replacing the host's keys, or an empty string.
-        headers: The LUKS headers that were asked for.
-    """
-
-    keys: tuple[FoundKey, ...] = ()
-    certificates: tuple[str, ...] = ()
-    omissions: tuple[str, ...] = ()
-    problem: str | None = None
-    failure: str = ""
-    headers: tuple[Volume, ...] = ()
-
-    def is_unreadable(self, location: str) -> bool:
-        """Return whether the host cannot identify the key at this path or URI."""
-        return any(key.path == location and not key.key_id for key in self.keys)
-
-    def list_certificates(self, host: str, key_ids: Collection[str]) -> list[KnownCertificate]:
-        """Return the certificates of these keys that the search of the host found."""
-        return key_notes.decode_certificates(host, list(self.certificates), key_ids)
-
-
-def explain_token_access() -> str:
-    """Return how to make a key on a token readable for the search, or how to do without it."""
+def explain_access(path: str) -> str:
+    """Return how to let the search reach a key's location, or how to do without the key."""
+    if not needs_pin(path):
+        return offer("Run as a user who may enter its directory, for example with --become", "correct")
     correct = offer("Attach its token, or correct its URI or PIN in keyops_keys", "correct")
     remove = offer("If the token no longer exists, remove the key's item", "correct")
     return f"{correct}. {remove}"
-
-
-def parse_search_result(result: object) -> SearchResult:
-    """Parse the keys and certificates that the module private_key_info returned from searching a host.
-
-    ``result`` may be only a part of the module's result. If it is invalid, the returned object's ``problem`` says why.
-    Nothing is raised, because one host must not stop the others.
-    """
-    if not isinstance(result, Mapping) or not result:
-        return SearchResult(problem="it was not searched")
-    if not isinstance(result.get("searched"), Mapping):
-        message = _collapse_whitespace(result.get("msg") or "it did not answer")
-        return SearchResult(problem=escape_controls(message)[:300])
-
-    try:
-        # A key on a token that is absent, or that lists nothing without a PIN, has an error and may exist.
-        keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"] or row.get("error"))
-        certificates = tuple(row["content"] for row in result["certificates"])
-        omissions = tuple(map(str, result["not_looked_at"]))
-        volumes = volume_reports.parse(result.get("volumes"))
-    except (KeyError, TypeError, ValueError, FormatError):
-        return SearchResult(problem="its answer is malformed")
-
-    problem = None
-    if not result["searched"].get("complete"):
-        problem = "its search reached a limit; raise keyops_audit_search"
-    failure = _collapse_whitespace(result.get("failure") or "")
-    headers = tuple(volumes.headers.values()) if volumes else ()
-    return SearchResult(keys, certificates, omissions, problem, failure[:500], headers)
-
-
-def _parse_key_row(row: Any) -> FoundKey:
-    """Convert one unvalidated entry of the ``results`` of the module private_key_info, which describes a key.
-
-    Raise KeyError, TypeError or FormatError if it is malformed.
-    """
-    path = str(row["key"])
-    key_id = row["key_id"]
-    if key_id:
-        key_id = check_digest(key_id)
-    return FoundKey(path, key_id, is_declared=not row["found"], row=row)
-
-
-def _format_error(path: str, error: Mapping[str, object]) -> str:
-    """Return a host's error about a key file as one line of limited length."""
-    message = _collapse_whitespace(error.get("message"))
-    return escape_controls(f"{path}: {message[:1000]}")
-
-
-def _collapse_whitespace(message: object) -> str:
-    return " ".join(str(message).split())

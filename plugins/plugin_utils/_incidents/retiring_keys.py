@@ -2,13 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Select the keys that a retirement removes from a host, and check that none of them would be lost."""
+"""What a retirement does with each state of a location, and the check that it loses none of the keys it removes."""
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
@@ -16,21 +15,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
+    KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import (
-    FoundKey,
-    SearchResult,
-    explain_token_access,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    AbsentKey,
+    Extent,
+    HostSurvey,
+    IdentifiedKey,
+    ObservedKey,
+    UnreadableKey,
+    reject_unknown,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -46,15 +48,9 @@ class KeyToRemove:
         is_waived: Whether ``destroy_unarchived`` allows its removal even if it cannot be recovered.
     """
 
-    key: FoundKey
-    declared: FoundKey
+    key: ObservedKey
+    declared: ObservedKey
     is_waived: bool
-
-    @property
-    def is_readable(self) -> bool:
-        """Whether private_key can read the key. Unlike the search, it tries only the passphrase of the key's item."""
-        lacks_passphrase = bool(self.key.row.get("encrypted")) and not self.declared.is_declared
-        return bool(self.key.key_id) and not lacks_passphrase
 
     def is_kept_predecessor(self, kept: Collection[str]) -> bool:
         """Return whether this is an old key of one of these items, and its loss is not accepted."""
@@ -67,7 +63,7 @@ class KeyToRemove:
         The filter retired_keys reads it.
         """
         location = self.key.path
-        if self.key.key_id and self.key.row.get("container") == "age":
+        if self.key.key_id and self.key.container == AGE:  # the released result names an identity, not its file
             location = age_locations.locate(location, self.key.key_id)
         old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
@@ -82,63 +78,110 @@ def list_items_that_keep(declared: object) -> set[str]:
     return locations
 
 
-def find_keys_to_remove(
-    search: SearchResult, host_key_ids: Collection[str], waived: Collection[str]
-) -> list[KeyToRemove]:
-    """Return the keys to remove from a host that is taken out of service.
+@dataclass
+class Selection:
+    """The locations of a retiring host, by what happens to them.
 
-    These are the keys that the Ansible inventory configures for it, their old and next keys from key rotations, and
-    other files with one of the keys in ``host_key_ids``.
+    Attributes:
+        problem: Why the host must be searched again before anything else, or None.
+        to_remove: The keys in ``keyops_keys``, their successors and predecessors, and copies of the host's keys.
+        obstacles: A message for each location of such keys whose content is unknown, which prevents the retirement.
+        staying: The paths of all other keys.
+        omissions: The messages about what the search has skipped.
+    """
+
+    problem: str | None = None
+    to_remove: list[KeyToRemove] = field(default_factory=list)
+    obstacles: list[str] = field(default_factory=list)
+    staying: list[str] = field(default_factory=list)
+    omissions: list[str] = field(default_factory=list)
+
+
+def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[str]) -> Selection:
+    """Sort the locations of a host that is taken out of service.
 
     Args:
-        search: The keys that a search of the host found.
+        host_key_ids: The keys whose possession the host has proven.
         waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
     """
-    declared_keys = [key for key in search.keys if key.is_declared]
+    declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
     # A waiver also covers the old keys of an item whose own file is gone.
-    waived_keys = [FoundKey(path, None, is_declared=True, row={}) for path in waived]
-    keys_to_remove = []
-    for key in search.keys:
-        if not key.is_declared and not _can_remove_alone(key):
-            continue  # the report lists it among the keys that stay
-        origin = key if key.is_declared else _find_rotated(key, declared_keys + waived_keys)
-        # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
-        if origin is None and key.key_id in host_key_ids and key.row.get("container") != "pkcs12":
-            origin = _find_original(key, declared_keys)
-        if origin is not None:
-            keys_to_remove.append(KeyToRemove(key, origin, origin.path in waived))
-    return keys_to_remove
+    declared_keys += [ObservedKey(found.name, path, path=path, is_named=True) for path in waived]
+
+    selection = Selection()
+    for location in found.locations:
+        if isinstance(location, IdentifiedKey):
+            origin = _find_origin(location, declared_keys, host_key_ids)
+            if origin is None:
+                selection.staying.append(location.path)
+                continue
+            selection.to_remove.append(KeyToRemove(location, origin, origin.path in waived))
+            # Unlike the search, private_key tries only the passphrase of the key's item.
+            if location.encrypted and not origin.is_named:
+                selection.obstacles.append(_explain_missing_passphrase(location.path))
+        elif isinstance(location, UnreadableKey):
+            if _find_origin(location, declared_keys, host_key_ids) is None:
+                selection.staying.append(location.path)
+            else:
+                selection.obstacles.append(_explain_unreadable(location))
+        elif isinstance(location, AbsentKey):
+            continue  # if it is archived, it must still be recoverable: see list_unrecoverable
+        elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
+            selection.problem = selection.problem or location.reason
+        elif location.extent is Extent.NAMED_KEY:
+            selection.obstacles.append(f"{location.problem}. {host_keys.explain_access(location.path)}")
+        elif location.extent is Extent.SKIPPED:
+            selection.omissions.append(location.problem)
+        else:
+            reject_unknown(location.extent)
+    return selection
 
 
-def _can_remove_alone(key: FoundKey) -> bool:
-    """Return whether private_key can remove an undeclared key, and nothing else with it."""
-    container = key.row.get("container")
-    if container == AGE:  # only its line is removed
-        return key.key_id is not None
-    return container != TSS2 and not key.may_share_file
-
-
-def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey:
-    """Return the key configured in the inventory (``declared_keys``) that has the same key ID, or else ``key``."""
+def _find_origin(
+    key: ObservedKey, declared_keys: Sequence[ObservedKey], host_key_ids: Collection[str]
+) -> ObservedKey | None:
+    """Return the key whose options apply to the removal of ``key``, which may be itself; None if it is not removed."""
+    if key.is_named:
+        return key
+    if not _can_remove_alone(key):
+        return None
     for candidate in declared_keys:
-        if candidate.key_id == key.key_id:
+        if key.is_named_after(candidate.path):
+            return candidate
+
+    # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
+    if key.key_id not in host_key_ids or key.container == "pkcs12":
+        return None
+    for candidate in declared_keys:
+        if candidate.key_id == key.key_id or candidate.path == key.belongs_to:
             return candidate
     return key
 
 
-def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey | None:
-    """Return the key configured in the inventory whose predecessor or successor is in the file ``key``, or None.
+def _can_remove_alone(key: ObservedKey) -> bool:
+    """Return whether private_key can remove an undeclared key, and nothing else with it."""
+    if key.container == AGE:  # in this stored format, only its line is removed
+        return key.key_id is not None
+    return key.container != TSS2 and not key.may_share_file
 
-    A key rotation names such a file like the configured one, followed by ``.next`` or by the start of its own key ID.
-    """
-    short_key_id = (key.key_id or "")[:16]
-    for candidate in declared_keys:
-        if key.path == age_locations.locate(location_notes.normalize(candidate.path), short_key_id):
-            return candidate
-        name = os.path.basename(candidate.path)
-        if key.path.endswith((f"{name}.next", f"{name}.{short_key_id}")):
-            return candidate
-    return None
+
+def _explain_unreadable(key: UnreadableKey) -> str:
+    """Return why an unreadable key prevents the retirement, with the remedy."""
+    if key.needs_library:
+        return key.problem
+    if host_keys.needs_pin(key.path):
+        return f"{key.problem}. {host_keys.explain_access(key.path)}"
+    if key.is_unsupported:
+        return f"{key.problem}. To retire the host, {_offer_moving(key.path)}"
+    return _explain_missing_passphrase(key.path)
+
+
+def _explain_missing_passphrase(path: str) -> str:
+    return f"{path}: it cannot be read. Give its passphrase in keyops_keys; or {_offer_moving(path)}"
+
+
+def _offer_moving(path: str) -> str:
+    return f"{offer('move the file away, and keep it', 'move_file', path=path)}: it may be the only copy"
 
 
 def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]) -> list[KeyToRemove]:
@@ -149,7 +192,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
     """
     token_keys = {}
     for item in selected:
-        if item.key.is_declared and reference.is_token(item.key.path):
+        if item.key.is_named and not item.key.is_in_file:
             token_keys[item.key.path] = item
     if not token_keys:
         return []
@@ -171,8 +214,8 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
             continue
         location = rotation["key"]
         current = token_keys[location]
-        old_label = build_predecessor_name(reference.parse(location).uri.label, key_id)
-        old_key = FoundKey(uri.rename(location, old_label), key_id, is_declared=False, row={})
+        path = KeyLocation.parse(location).locate_predecessor(key_id)
+        old_key = ObservedKey(host, path, key_id, path=path)
         old_keys.append(KeyToRemove(old_key, current.declared, current.is_waived))
     return old_keys
 
@@ -206,6 +249,7 @@ def require_recoverable(
     vault: Vault,
     recovery_groups: Sequence[Mapping[str, Any]],
     keys: Sequence[KeyToRemove],
+    obstacles: Sequence[str],
     unrecoverable: Sequence[str],
 ) -> None:
     """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
@@ -213,24 +257,13 @@ def require_recoverable(
     The module private_key repeats this check on the host, where it sees each key's file and certificates.
 
     Args:
+        obstacles: A message for each of the host's keys that cannot be checked.
         unrecoverable: A message for each of the host's archived keys that cannot be recovered and was not found on it.
             The host may have a copy that the search has missed.
     """
-    removals = [_build_removal(item) for item in keys if item.key.key_id and item.key.row]
+    removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
-    for item in keys:
-        if item.key.library_problem:
-            refusals.append(NotArchivedRefused(item.key.library_problem))
-        elif item.key.read_problem and reference.is_token(item.key.path):
-            refusals.append(NotArchivedRefused(f"{item.key.read_problem}. {explain_token_access()}"))
-        elif not item.is_readable:
-            move = offer("move the file away, and keep it", "move_file", path=item.key.path)
-            if item.key.support_problem:
-                problem = f"{item.key.support_problem}. To retire the host, {move}"
-            else:
-                path = escape_controls(item.key.path)
-                problem = f"{path}: it cannot be read. Give its passphrase in keyops_keys; or {move}"
-            refusals.append(NotArchivedRefused(f"{problem}: it may be the only copy"))
+    refusals += map(NotArchivedRefused, obstacles)
     for line in unrecoverable:
         refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
 
@@ -242,15 +275,11 @@ def _build_removal(item: KeyToRemove) -> Removal:
     """Describe a key for the check that its removal loses no encrypted data."""
     # A copy is described by the declared key, whose usage and certificate the search knows.
     described = item.declared if item.declared.key_id == item.key.key_id else item.key
-    receipt = described.evidence.get("receipt")
-    sealed_key = None
-    if isinstance(receipt, Mapping):
-        sealed_key = str(receipt.get("sealed_key"))
     return Removal(
         key=item.key.path,
         key_id=str(item.key.key_id),
         reason=described.reason_to_keep,
-        sealed_key=sealed_key,
-        is_signing_key=described.row.get("usage") in SIGNING,
+        sealed_key=described.receipt.sealed_key if described.receipt else None,
+        is_signing_key=described.usage in SIGNING,
         is_waived=item.is_waived,
     )

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, VALID, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -71,14 +71,12 @@ def list_devices(survey: Survey, key_ids: Collection[str]) -> dict[str, list[str
     return {host: sorted(names) for host, names in devices.items()}
 
 
-def evaluate(
-    vault: Vault, survey: Survey, key_ids: Collection[str], searches: Mapping[str, SearchResult]
-) -> DiskOutcome:
+def evaluate(vault: Vault, survey: Survey, key_ids: Collection[str], searches: Mapping[str, HostSurvey]) -> DiskOutcome:
     """Compare the disk keys among the stolen keys with the headers that their own hosts have reported."""
     outcome = DiskOutcome()
     for key in _list_stolen(survey, key_ids):
         host_state = host_states.read(vault, key.host)
-        reported = searches.get(key.host, SearchResult()).headers
+        reported = _list_headers(searches.get(key.host))
         volumes = [volume for volume in reported if volume["uuid"] == key.uuid]
         if host_state.is_out_of_service:
             outcome.others.append(f"{key.name}: the host is {host_state.state}, so its keyslots were left alone")
@@ -164,3 +162,8 @@ def _explain_unseen(key: _StolenKey, has_answered: bool) -> str:
     text = "if it is gone or renamed, run retire_host with keyops_host_is_gone=true"
     retire = offer(text, "retire_if_gone", host=key.host)
     return f"{reach} or, {retire}. Run this again."
+
+
+def _list_headers(found: HostSurvey | None) -> list[Volume]:
+    """Return the LUKS headers that a host has reported."""
+    return list(found.volumes.headers.values()) if found and found.volumes else []

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
     Outcome,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, fleet_assets
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.cbom_algorithms import (
     Algorithms,

@@ -49,11 +49,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
     AuditTime,
     Finding,
-    ObservedHost,
     ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_facts import ACTION
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
@@ -297,7 +297,7 @@ def _read_status(
     return status, []
 
 
-def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[ObservedHost, ...]) -> ObservedVault:
+def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...]) -> ObservedVault:
     """Read the central key archive for the audit, check its event log for a rollback, and remember the last event."""
     params = task.params
     try:
@@ -336,7 +336,7 @@ def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[Observed
 
 
 def _find_expected_keys(
-    task: ControllerTask[protocol.Options], hosts: tuple[ObservedHost, ...], observed_vault: ObservedVault
+    task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...], observed_vault: ObservedVault
 ) -> dict[str, location_notes.KeyIdsByLocation]:
     """Return, by host and key location, the ID of the archived key that should be stored there.
 

@@ -29,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_removal, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     ending_keys,
@@ -37,7 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     revocations,
     unseen_hosts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -59,6 +60,7 @@ class _Plan:
         unrecoverable: A line for each earlier key that the current agents cannot recover.
         volumes: A line for each LUKS volume that has a disk key.
         shared: By location, why a key stays on its token.
+        staying, omissions: The other keys on the host, and what its search has skipped.
     """
 
     keys_to_remove: list[retiring_keys.KeyToRemove] = field(default_factory=list)
@@ -68,6 +70,8 @@ class _Plan:
     unrecoverable: list[str] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
     shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
+    staying: list[str] = field(default_factory=list)
+    omissions: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -94,7 +98,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 
     survey = read_survey(task.vault, params["recovery_groups"])
     _require_known_hosts(task, survey, states)
-    search = _read_search(params, states[hosts[0]])
+    search = _read_search(params, hosts[0], states[hosts[0]])
     if params["found"] is not None and task.host == hosts[0] and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
@@ -123,7 +127,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
         "to_confirm": revoked.to_confirm,
         "serials": [certificate.description["serial"] for certificate in certificates],
         "left": revoked.list_remaining_steps(),
-        "lines": _format_report(task, survey, search, plan, revoked),
+        "lines": _format_report(task, survey, plan, revoked),
     }
 
 
@@ -139,7 +143,7 @@ def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey,
 def _plan_host(
     task: ControllerTask[protocol.Options],
     survey: Survey,
-    search: SearchResult,
+    search: HostSurvey,
     states: _States,
     host: str,
     kept: Set[str],
@@ -152,8 +156,9 @@ def _plan_host(
     """
     params = task.params
     proven = host_keys.list_proven(task.vault, survey, host)
-    keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])
-    keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
+    selection = retiring_keys.select(search, proven, params["expendable"])
+    keys_to_remove = selection.to_remove + retiring_keys.list_old_token_keys(task.vault, host, selection.to_remove)
+    selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in keys_to_remove if not item.is_kept_predecessor(kept)]
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
@@ -163,14 +168,18 @@ def _plan_host(
     if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
         blocking = [] if states[host].state == host_states.RETIRED else unrecoverable
-        retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, blocking)
+        retiring_keys.require_recoverable(
+            task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
+        )
 
     retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host}, states.keys() - {host})
     keys = ending_keys.classify(task.vault, survey, retiring)
-    key_notes.add_certificates(task.vault, search.list_certificates(host, keys.ending))
+    key_notes.add_certificates(task.vault, host_keys.list_certificates(search, keys.ending))
 
     plan.keys_to_remove += keys_to_remove
     plan.shared.update(shared)
+    plan.staying += selection.staying
+    plan.omissions += selection.omissions
     plan.ending.update(keys.ending)
     plan.outliving.update(keys.outliving)
     plan.outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
@@ -184,23 +193,20 @@ def _plan_host(
 def _format_report(
     task: ControllerTask[protocol.Options],
     survey: Survey,
-    search: SearchResult,
     plan: _Plan,
     revoked: revocations.RevocationStatus,
 ) -> list[str]:
     outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
-    removed = {item.key for item in plan.keys_to_remove}
     removed_paths = [item.key.path for item in plan.keys_to_remove]
-    remaining_paths = [key.path for key in search.keys if key not in removed and key.path not in plan.shared]
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Not removed, because other hosts use them", [shared.explain_leaving() for shared in plan.shared.values()]),
-        ("Other keys, which stay on the host", remaining_paths),
+        ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
         ("NOT recoverable", plan.unrecoverable),
-        ("Not searched", search.omissions),
+        ("Not searched", plan.omissions),
         ("WARNING", plan.warnings),
     ]
     return compromise_report.format_sections(sections)
@@ -240,7 +246,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[s
     }
 
 
-def _read_search(params: protocol.Options, state: host_states.HostState) -> SearchResult:
+def _read_search(params: protocol.Options, host: str, state: host_states.HostState) -> HostSurvey:
     """Parse the option ``found``: the result of searching a host for private keys; empty if the host no longer exists.
 
     Raises:
@@ -248,16 +254,17 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
         HostError: The search failed or is incomplete.
     """
     if params["found"] is None:
-        return SearchResult()
+        return HostSurvey(host)
     if state.is_compromised:
         wipe = offer("wipe it", "rebuild_host", host=params["host"])
         repeat = offer("set keyops_host_is_gone=true", "repeat", keyops_host_is_gone="true")
         raise OptionError(f"{params['host']} is compromised, so its replies are not trusted: {wipe}, and {repeat}")
-    search = host_keys.parse_search_result(params["found"])
-    if search.problem:
+    search = reading.read_searched_host(host, params["found"])
+    problem = retiring_keys.select(search, (), ()).problem
+    if problem:
         reach = offer("Make the host reachable, and run this again", "reach_host", host=params["host"])
         raise HostError(
-            f"{params['host']}: {search.problem}. {reach}. If the host no longer exists, give keyops_host_is_gone=true"
+            f"{params['host']}: {problem}. {reach}. If the host no longer exists, give keyops_host_is_gone=true"
         )
     return search
 

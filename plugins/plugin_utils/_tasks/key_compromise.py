@@ -19,7 +19,7 @@ The vault has all the state, so every call can be repeated. In check mode, new o
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -34,15 +34,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     compromise_steps,
     host_keys,
     revocations,
+    stolen_copies,
     stolen_disk_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
@@ -85,25 +88,26 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     key_ids = (named_key_ids - unknown) | host_key_ids
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
+    copies = {host: stolen_copies.find(search, key_ids) for host, search in searches.items()}
     certificates = list(given_certificates)
-    for host, search in searches.items():
-        certificates += search.list_certificates(host, key_ids)
+    for search in searches.values():
+        certificates += host_keys.list_certificates(search, key_ids)
     key_notes.add_certificates(task.vault, certificates)  # 3
 
-    revoked = _record_revocations(task, survey, key_ids, searches)  # 4
-    remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, searches)
+    revoked = _record_revocations(task, survey, key_ids, copies)  # 4
+    remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, copies)
     remaining_steps += revoked.list_remaining_steps()
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
-    lines = _write_report(task, survey, key_ids, searches, revoked, disks, remaining_steps)
+    lines = _write_report(task, survey, key_ids, copies, revoked, disks, remaining_steps)
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
         "fleet": fleet,
-        "affected_hosts": _list_affected_hosts(task, key_ids, searches, devices),
+        "affected_hosts": _list_affected_hosts(task, key_ids, copies, devices),
         "devices": devices,
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
@@ -113,8 +117,8 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     }
 
 
-def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str]) -> dict[str, SearchResult]:
-    """Return the result of each host's search. The operator may leave out the hosts of other vaults."""
+def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str]) -> dict[str, HostSurvey]:
+    """Return the survey of each host. The operator may leave out the hosts of other vaults."""
     found = task.params["found"]
     if found is None:
         return {}
@@ -124,10 +128,21 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
         if host not in found and task.uses_other_vault(host):
             left_out.append(host)
         else:
-            searches[host] = host_keys.parse_search_result(found.get(host))
+            searches[host] = reading.read_searched_host(host, found.get(host))
     if left_out:
         task.warn(f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}")
     return searches
+
+
+def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str]) -> dict[str, str]:
+    """Return, by host, the error from replacing its keys, which is passed together with its search."""
+    found = task.params["found"] or {}
+    failures = {}
+    for host in hosts:
+        result = found.get(host)
+        if isinstance(result, Mapping) and result.get("failure"):
+            failures[host] = " ".join(str(result["failure"]).split())[:500]
+    return failures
 
 
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
@@ -301,7 +316,7 @@ def _find_unknown_key_ids(
     survey: Survey,
     named_key_ids: set[str],
     given_certificates: list[KnownCertificate],
-    searches: Mapping[str, SearchResult],
+    searches: Mapping[str, HostSurvey],
 ) -> set[str]:
     """Return the key IDs that the operator named as stolen, but that may be mistyped.
 
@@ -341,21 +356,18 @@ def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_ke
 
 
 def _record_revocations(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: FleetCopies
 ) -> revocations.RevocationStatus:
     """Record the certificates that the options report as revoked; return the stolen keys' certificates by status.
 
     The status is whether a certificate is revoked or still to be revoked. Revocation is postponed while the key is in
     use, except with the option ``revoke_first`` or in check mode. ``survey`` describes all archived keys, and
-    ``searches`` has the keys found on each host.
+    ``copies`` has the stolen keys on each host.
     """
     params = task.params
     keys_in_use = set()
     if not params["revoke_first"] and not task.check_mode:
-        for search in searches.values():
-            for key in search.keys:
-                if key.is_declared:
-                    keys_in_use.add(key.key_id or "")
+        keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
     status = revocations.group_by_status(
@@ -370,22 +382,21 @@ def _record_revocations(
 def _list_affected_hosts(
     task: ControllerTask[protocol.Options],
     key_ids: set[str],
-    searches: Mapping[str, SearchResult],
+    copies: FleetCopies,
     disk_hosts: Collection[str],
 ) -> list[str]:
     """Return the searched hosts that have a stolen key, or had one: a service may use it although its file is gone."""
-    if not searches:
+    if not copies:
         return []
     former_hosts = {rotation["host"] for rotation in key_notes.read_replacements(task.vault, key_ids)}
     former_hosts.update(certificate.host for certificate in key_notes.read_certificates(task.vault, key_ids))
     if host_keys.list_in_service(task.vault, former_hosts - {"", *task.hosts}):
-        former_hosts.update(searches)  # a host that the inventory lacks may have been renamed to any of these
+        former_hosts.update(copies)  # a host that the inventory lacks may have been renamed to any of these
     former_hosts.update(disk_hosts)
 
     affected = []
-    for host, search in searches.items():
-        has_copy = any(key.key_id in key_ids for key in search.keys)
-        if has_copy or (host in former_hosts and not search.problem):
+    for host, on_host in copies.items():
+        if on_host.in_use or on_host.others or (host in former_hosts and not on_host.problem):
             affected.append(host)
     return affected
 
@@ -395,17 +406,18 @@ def _list_remaining_steps(
     survey: Survey,
     key_ids: set[str],
     unknown: set[str],
-    searches: Mapping[str, SearchResult],
+    copies: FleetCopies,
 ) -> list[str]:
     """Return the instructions that the operator must still follow after a key compromise, apart from revocations.
 
-    ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``searches`` the keys found on
+    ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``copies`` the stolen keys on
     each host.
     """
     steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
-    steps += compromise_steps.list_for_hosts(searches, key_ids, _find_only_copies(survey, key_ids, searches))
-    steps += compromise_steps.list_for_unreadable_keys(searches)
-    upgrades = compromise_steps.list_for_old_libraries(searches)
+    steps += compromise_steps.list_for_hosts(copies, _find_only_copies(survey, copies))
+    steps += compromise_steps.list_for_failures(_read_failures(task, copies))
+    steps += compromise_steps.list_for_unreadable_keys(copies)
+    upgrades = compromise_steps.list_for_old_libraries(copies)
     if upgrades and (unknown or _has_post_quantum_key(task, survey, key_ids)):
         steps += upgrades
 
@@ -437,13 +449,10 @@ def _has_post_quantum_key(task: ControllerTask[protocol.Options], survey: Survey
     return any(map(is_post_quantum, algorithms))
 
 
-def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]) -> set[str]:
+def _find_only_copies(survey: Survey, copies: FleetCopies) -> set[str]:
     """Return the IDs of stolen keys on hosts that may be needed to decrypt data, and that nobody can recover."""
-    found = set()
-    for search in searches.values():
-        for key in search.keys:
-            if key.key_id in key_ids and key.reason_to_keep:
-                found.add(str(key.key_id))
+    keys = stolen_copies.list_in_use(copies) + stolen_copies.list_others(copies)
+    found = {key.key_id for key in keys if key.reason_to_keep}
     return found - _find_recoverable(survey, found)
 
 
@@ -461,7 +470,7 @@ def _write_report(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
-    searches: Mapping[str, SearchResult],
+    copies: FleetCopies,
     revoked: revocations.RevocationStatus,
     disks: stolen_disk_keys.DiskOutcome,
     remaining_steps: list[str],
@@ -469,25 +478,26 @@ def _write_report(
     """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
     host = task.params["host"]
     check_mode = task.check_mode
-    copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
+    copies_in_use = compromise_report.describe_copies(stolen_copies.list_in_use(copies))
+    failure_by_host = _read_failures(task, copies)
     replaced = []
     unconfirmed = []
     for rotation in key_notes.read_replacements(task.vault, key_ids):
         description = f"{rotation['host']}:{rotation['key']} (key {rotation['key_id'][:16]})"
         if description in copies_in_use:
             continue
-        search = searches.get(rotation["host"])
-        if search and search.is_unreadable(rotation["key"]):
+        on_host = copies.get(rotation["host"], stolen_copies.HostCopies())
+        if on_host.may_have_copy_at(rotation["key"]):
             continue  # a backup may have brought the stolen key back
-        if search and (search.failure or search.problem):
+        if on_host.problem or rotation["host"] in failure_by_host:
             unconfirmed.append(description)
         else:
             replaced.append(description)
 
     undecided = _list_undecided_keys(task, key_ids)
-    failures = [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]
-    unreached = [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]
-    unchecked = list(compromise_report.list_unchecked(searches))
+    failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
+    unreached = [f"{name}: {on_host.problem}" for name, on_host in copies.items() if on_host.problem]
+    unchecked = list(compromise_report.list_unchecked(copies))
 
     sections: list[compromise_report.Section] = [
         ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
@@ -502,7 +512,7 @@ def _write_report(
         ("Disk keys that this run does NOT replace", disks.others),
         ("Switched, but a service may still use the stolen key", unconfirmed),
         ("Failures", failures),
-        ("Other copies", compromise_report.list_copies(searches, key_ids, is_declared=False)),
+        ("Other copies", compromise_report.describe_copies(stolen_copies.list_others(copies))),
         *revoked.list_sections(check_mode),
         ("Hosts not reached", unreached),
         ("Not checked", unchecked),

@@ -27,7 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import compromise_steps, host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+    compromise_steps,
+    stolen_copies,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text
 
 PLUGIN = "AGE-PLUGIN-YUBIKEY-1" + "Q" * 25 + "\n"
@@ -261,8 +265,9 @@ def test_a_retirement_leaves_and_lists_files_with_other_content(site, shared_fil
 
 
 def test_a_compromise_never_advises_removing_them(site, shared_files):
-    search = host_keys.parse_search_result(site.search())
-    steps = "\n".join(compromise_steps.list_for_hosts({"mail1": search}, {search.keys[0].key_id}, set()))
+    search = reading.read_searched_host("mail1", site.search())
+    copies = stolen_copies.find(search, {search.keys[0].key_id})
+    steps = "\n".join(compromise_steps.list_for_hosts({"mail1": copies}, set()))
     assert "Remove" not in steps
     assert f"only key number 2 in mail1:{shared_files[0]}," in steps
     assert steps.count("keep the rest of that file") == len(shared_files)

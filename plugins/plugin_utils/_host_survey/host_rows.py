@@ -4,7 +4,7 @@
 
 """Sanitize the values that a host sent: skip malformed rows, escape text, and bound lists.
 
-Everything that the audit reads from a host passes through here, so that a malicious host can neither exhaust the
+Everything that a survey reads from a host passes through here, so that a malicious host can neither exhaust the
 controller's memory nor deceive the reader of a report.
 """
 

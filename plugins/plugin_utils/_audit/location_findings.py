@@ -1,0 +1,157 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What the audit does with each state of a location: it reports unreadable keys, lost keys and gaps in the search."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    AGE,
+    AGE_EMBEDDED,
+    EXPORT,
+    TSS2,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    AbsentKey,
+    Extent,
+    HostSurvey,
+    IdentifiedKey,
+    UnreadableKey,
+    reject_unknown,
+)
+
+_MISSING_DIRECTORY_SEVERITY = "medium"
+#: The names of the options of private_key_info that can stop a search early.
+_SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
+_AGE_UNREADABLE = (
+    "Repair it if it is damaged. Only X25519 identities can be archived: encrypt its data to one of those too, and "
+    "accept this finding."
+)
+#: By container, the remedy for a key without a key ID.
+_UNREADABLE = {
+    AGE: _AGE_UNREADABLE,
+    AGE_EMBEDDED: _AGE_UNREADABLE,
+    TSS2: "If the program that uses it still works, accept this finding.",
+}
+_UNSUPPORTED = (
+    "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
+    f"keys. Check that it is not a copy of a managed or stolen key: {KEY_ID_BY_HAND}. If it is no such copy, keep the "
+    "file, and accept this finding."
+)
+
+
+def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory: Sequence[str]) -> Iterator[Finding]:
+    """Yield the findings that follow from the state of each location.
+
+    Args:
+        inventory: The inventory sources, for the ``-i`` options of the command that recovers a lost key.
+    """
+    existing_key_ids: set[str | None] = set()
+    for host in hosts:
+        existing_key_ids.update(key.key_id for key in host.keys)
+
+    for host in hosts:
+        unseen: list[str] = []
+        skipped: dict[str, list[str]] = {}
+        for location in host.locations:
+            if isinstance(location, IdentifiedKey):
+                continue  # the rules about keys apply, in the other files of this directory
+            elif isinstance(location, UnreadableKey):
+                if location.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
+                    yield _report_unreadable(location)
+            elif isinstance(location, AbsentKey):
+                unseen.append(location.path)
+            elif location.extent is Extent.HOST:
+                yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=location.reason)
+            elif location.extent is Extent.BEYOND_LIMIT:
+                yield _report_limit(host)
+            elif location.extent is Extent.NAMED_KEY:
+                unseen.append(location.path)  # a token that is not attached may be lost
+                skipped.setdefault(location.path, []).append(location.reason)
+            elif location.extent is Extent.SKIPPED:
+                if location.path:  # the host's entry in the report lists the others
+                    skipped.setdefault(location.path, []).append(location.reason)
+            else:
+                reject_unknown(location.extent)
+
+        for path, reasons in skipped.items():
+            yield _report_skipped(host, path, reasons)
+        if vault:
+            yield from _find_lost_keys(host, unseen, existing_key_ids, vault, inventory)
+
+
+def _report_unreadable(key: UnreadableKey) -> Finding:
+    detail = key.error or "its public key cannot be read without a passphrase"
+    remedy = _UNSUPPORTED if key.is_unsupported else _UNREADABLE.get(key.container or "", "")
+    return Finding(finding_kinds.KEY_UNREADABLE, key.host, key.location, detail=detail, remedy=remedy)
+
+
+def _report_limit(host: HostSurvey) -> Finding:
+    limits = ", ".join(_list_exceeded_limits(host.not_looked_at)) or "a limit"
+    detail = f"the search ended early, because of {limits}"
+    # The files beyond the limit are as unknown as those of a host that was not audited.
+    severity = finding_kinds.HOST_NOT_AUDITED.severity
+    return Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, detail=detail, severity=severity)
+
+
+def _list_exceeded_limits(not_looked_at: Iterable[str]) -> list[str]:
+    """Return the names of the limit options that cut short a host's search for key files, without duplicates.
+
+    ``not_looked_at`` has the host's messages about what it skipped.
+    """
+    limits = []
+    for sentence in not_looked_at:
+        for limit in _SEARCH_LIMIT.findall(sentence):
+            if limit not in limits:
+                limits.append(limit)
+    return limits
+
+
+def _report_skipped(host: HostSurvey, path: str, reasons: Sequence[str]) -> Finding:
+    # A missing directory is more serious, because the operator asked for it to be searched. The host (host_search.py)
+    # writes this reason from the same constant, so the two sides cannot drift apart.
+    severity = _MISSING_DIRECTORY_SEVERITY if NOT_A_DIRECTORY in reasons else ""
+    detail = "; ".join(dict.fromkeys(reasons))
+    return Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)
+
+
+def _find_lost_keys(
+    host: HostSurvey,
+    unseen: Sequence[str],
+    existing_key_ids: Collection[str | None],
+    vault: ObservedVault,
+    inventory: Sequence[str],
+) -> Iterator[Finding]:
+    """Yield a finding for each archived key that is missing from its location and is nowhere else in the fleet."""
+    expected_keys = vault.expected_keys.get(host.name, {})
+    # The vault stores a location for each identity in an age file, and one may be missing from a file that exists.
+    identity_files = [key.path for key in host.keys if key.declared and key.container == AGE]
+    identity_files += unseen
+    identities = age_locations.select(expected_keys, set(map(location_notes.normalize, identity_files)))
+    for location in (*unseen, *identities):
+        key_id = expected_keys.get(location_notes.normalize(location))
+        if not key_id or key_id in existing_key_ids:
+            continue
+
+        on_date = ""
+        revisions = vault.records.get(key_id)
+        if revisions:
+            on_date = " on " + revisions[0].created[:10]
+        detail = f"the key was archived{on_date} and is now missing from the host"
+        command = build_request_command(inventory, host.name, [location])
+        remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
+        assessed = vault.survey.keys.get(key_id)
+        if assessed and assessed.is_written_off:
+            remedy = "Its archive is written off. Unless a backup has the file, remove its item from keyops_keys."
+        yield Finding(finding_kinds.KEY_LOST, host.name, location, key_id, detail, remedy=remedy)
