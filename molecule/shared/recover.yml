@@ -24,7 +24,7 @@
         request_id: "{{ keyops_request.request_id }}"
         keys:
           - key_id: "{{ keyops_request.results[0].key_id }}"
-            key: "{{ (__keyops_known.results | selectattr('key_id', 'eq', keyops_request.results[0].key_id) | first).key }}"
+            key: "{{ (__keyops_selected.results | selectattr('key_id', 'eq', keyops_request.results[0].key_id) | first).key }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: too_early
       failed_when: too_early.error_class | default('') != 'QuorumNotReached'

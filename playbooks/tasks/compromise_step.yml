@@ -19,17 +19,12 @@
     returned: "{{ keyops_returned | default(omit) }}"
     spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit) }}"
-    fleet: "{{ __keyops_fleet }}"
-    found: "{{ __keyops_compromise.fleet | keyops.lifecycle.found_copies(hostvars, __keyops_compromise.key_ids) if __keyops_step != 'ban' else omit }}"
+    fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"
+    found_as: "{{ omit if __keyops_step == 'ban' else '__keyops_searched' }}"
     revoked: "{{ __keyops_revoked | default([]) }}"
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step in ['revoke', 'report'] else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
   vars:
     # The rotation may replace the certificate's file, so the later steps use what the first has stored in the vault.
     __keyops_reads_file: "{{ __keyops_step == 'ban' or ansible_check_mode }}"
-    # A host with keys counts as not searched when keyops_hosts leaves it out.
-    __keyops_fleet: >-
-      {{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost'))
-         | union(groups.all | reject('eq', 'localhost') | map('extract', hostvars) | select('contains', 'keyops_keys')
-                 | map(attribute='inventory_hostname')) }}
   register: __keyops_compromise

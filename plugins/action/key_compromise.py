@@ -6,6 +6,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import replace
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_compromise import Options
@@ -14,10 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     iterate_host_variables,
+    read_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import failed_replacements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
@@ -33,8 +38,32 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         if task.params["departed_owner"] is None:
-            return run(task)
+            return run(replace(task, params=self._add_registered_searches(task)))
         return run(task, self._read_owned_items(task))
+
+    def _add_registered_searches(self, task: ControllerTask[Options]) -> Options:
+        """Return the options with ``found`` and ``fleet`` completed from the hosts' variables, for ``found_as``."""
+        name = task.params["found_as"]
+        if name is None:
+            return task.params
+        if task.params["found"] is not None:
+            raise OptionError("found, found_as: specify only one of them")
+
+        given = set(task.params["fleet"])
+        known = {*task.hosts, "localhost"}
+        fleet = []
+        found = {}
+        for host in given.union(task.hosts):
+            variables = read_host_variables(host, self._variables) if host in known else {}
+            # A host with keys counts as not searched when the operator leaves it out.
+            if host in given or (host != "localhost" and "keyops_keys" in variables):
+                fleet.append(host)
+            if isinstance(variables.get(name), Mapping):
+                found[host] = {**variables[name], "failure": failed_replacements.read(variables)}
+        params = task.params.copy()
+        params["fleet"] = fleet
+        params["found"] = found
+        return params
 
     def _read_owned_items(self, task: ControllerTask[Options]) -> list[declared_owners.OwnedItem]:
         """Return the items of ``keyops_keys`` of the vault's hosts, or raise OptionError if any cannot be evaluated."""

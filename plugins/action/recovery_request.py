@@ -6,9 +6,12 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.modules.recovery_request import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import requested_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_request import run
 
 
@@ -22,3 +25,11 @@ class ActionModule(LifecycleAction):
     recorded = ("request_id",)
     process = staticmethod(run)
     vault_required = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        """Return the options with the PINs in ``keys``, so that the host receives only those that it needs."""
+        params = super()._validate_options()
+        if params["keys"] and params["pins_from"]:
+            params["keys"] = requested_keys.add_pins(params["keys"], params["pins_from"])
+        params["pins_from"] = None
+        return params

@@ -11,7 +11,7 @@ name: found_copies
 short_description: Collect what the hosts have reported about stolen keys
 version_added: 1.1.0
 description:
-  - The playbook C(compromise) uses this filter.
+  - Reads the results of the playbook C(compromise).
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, key_ids
 options:
@@ -46,6 +46,8 @@ _value:
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import failed_replacements
+
 
 def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Collection[str]) -> dict[str, object]:
     """Return each searched host's result, without the keys and certificates that are known to be other ones."""
@@ -57,7 +59,7 @@ def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Col
             continue
         found[host] = {
             "msg": search.get("msg", ""),
-            "failure": _read_failure(variables),
+            "failure": failed_replacements.read(variables),
             "searched": search.get("searched", False),
             "not_looked_at": search.get("not_looked_at", []),
             "results": _select(search.get("results", []), [*key_ids, None]),
@@ -65,14 +67,6 @@ def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Col
             "volumes": search.get("volumes"),
         }
     return found
-
-
-def _read_failure(variables: Mapping[str, Any]) -> object:
-    """Return why a host's keys were not replaced, or an empty string. Ansible does not rescue an unreachable host."""
-    rotation = variables.get("keyops_rotation") or {}
-    if rotation.get("unreachable"):
-        return rotation.get("msg") or "it became unreachable"
-    return variables.get("__keyops_failure", "")
 
 
 def _select(rows: object, key_ids: Collection[str | None]) -> object:

@@ -61,7 +61,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_request_item
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import requested_keys
 
 
 def requests_by_owner(
@@ -73,14 +73,7 @@ def requests_by_owner(
 ) -> list[dict[str, Any]]:
     """Return the owner and the keys of each recovery request that is needed. The arguments are documented above."""
     declared = {item["key"]: item for item in keys}
-    items_by_owner: dict[str, list[Mapping[str, Any]]] = {}
-    if other_keys or key_ids or not rows:
-        items_by_owner[key_owner] = list(other_keys)
-    for row in rows:
-        owner = row.get("request_owner") or key_owner
-        items_by_owner.setdefault(owner, []).append(build_request_item(row, declared))
-    for key_id in key_ids:
-        items_by_owner[key_owner].append({"key_id": key_id})
+    items_by_owner = requested_keys.group_by_owner(rows, declared, key_owner, other_keys, key_ids)
     return [{"key_owner": owner, "items_to_request": items} for owner, items in items_by_owner.items()]
 
 

@@ -66,9 +66,14 @@ def _mask_pasted_secrets(value: object) -> object:
         return {name: _mask_pasted_secrets(item) for name, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_mask_pasted_secrets(item) for item in value]
-    if isinstance(value, str) and ("PRIVATE KEY-----" in value or "pin-value=" in value):
+    if isinstance(value, str) and has_pasted_secret(value):
         return MASK
     return value
+
+
+def has_pasted_secret(text: str) -> bool:
+    """Return whether text contains a PEM private key or a PIN in a URI."""
+    return "PRIVATE KEY-----" in text or "pin-value=" in text
 
 
 def quote_value(value: object) -> str:

@@ -61,6 +61,12 @@ options:
   found:
     description: Maps each host to the result of M(keyops.lifecycle.private_key_info) with a search.
     type: dict
+  found_as:
+    description:
+      - Instead of O(found), the name of the variable in which each host has registered that result.
+      - Every host of the inventory that has C(keyops_keys) is then added to O(fleet), so it must have been searched.
+    type: str
+    version_added: 1.2.0
   revoke_first:
     description: Whether to revoke certificates even if their keys are still in use.
     type: bool
@@ -166,6 +172,7 @@ ARGUMENT_SPEC = {
     "spared": {"type": "list", "elements": "str", "default": []},
     "fleet": {"type": "list", "elements": "str", "default": []},
     "found": {"type": "dict"},
+    "found_as": {"type": "str"},
     "revoke_first": {"type": "bool", "default": False},
     "dest": {"type": "path"},
 }

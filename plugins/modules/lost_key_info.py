@@ -60,6 +60,52 @@ options:
         description: The owner of this key, instead of O(key_owner).
         type: str
         version_added: 1.1.0
+  selection:
+    description:
+      - Also return RV(requests_to_create). They cover the lost keys, unless other keys are selected here. With
+        O(places), they cover both.
+      - If they do not cover the lost keys, the host is not contacted, and only RV(requests_to_create) and
+        RV(request_problem) are returned.
+    type: dict
+    version_added: 1.2.0
+    suboptions:
+      key_ids:
+        description: Archived keys of O(key_owner), without a destination.
+        type: list
+        elements: str
+        default: []
+      keys:
+        description: Archived keys of O(key_owner), as for M(keyops.lifecycle.recovery_request).
+        type: list
+        elements: dict
+        suboptions:
+          key_id:
+            description: The key ID.
+            type: str
+            required: true
+          key:
+            description: The destination of the key.
+            type: str
+          pin:
+            description: User PIN of the destination's token. It is not returned.
+            type: str
+      all:
+        description: Every key of O(key_owner).
+        type: bool
+        default: false
+      email:
+        description: Every key of O(key_owner) that is certified for this address.
+        type: str
+      disk:
+        description: The disk key of this volume.
+        type: str
+      destination:
+        description: The destination of the disk key.
+        type: str
+      skip_requested:
+        description: Whether to leave out the lost keys that an open request covers.
+        type: bool
+        default: false
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -202,6 +248,14 @@ restore_problem:
   returned: success
   type: str
   version_added: 1.1.0
+requests_to_create:
+  description: >-
+    For each recovery request that O(selection) needs, those options of M(keyops.lifecycle.recovery_request) that select
+    its keys, without PINs.
+  returned: with O(selection)
+  type: list
+  elements: dict
+  version_added: 1.2.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -220,6 +274,18 @@ ARGUMENT_SPEC = {
     "places": {"type": "list", "elements": "str"},
     "unlisted_destinations": {"type": "list", "elements": "str", "default": []},
     **_options.LOST_KEY_INFO_KEYS,
+    "selection": {
+        "type": "dict",
+        "options": {
+            **_options.RECOVERY_REQUEST_KEYS,
+            "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
+            "all": {"type": "bool", "default": False},
+            "email": {"type": "str"},
+            "disk": {"type": "str"},
+            "destination": {"type": "str"},
+            "skip_requested": {"type": "bool", "default": False},
+        },
+    },
 }
 
 

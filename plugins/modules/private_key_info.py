@@ -147,6 +147,25 @@ options:
           - Whether to return RV(proposals). Java's default password C(changeit) is then tried, too.
         type: bool
         default: false
+      near_keys:
+        description:
+          - Keys whose successors, predecessors and copies must be found. Their directories are added to
+            O(search.paths), and their passphrases to O(search.passphrases).
+          - These directories need not exist, so with this option O(search.missing_paths=fail) acts like V(tell).
+        type: list
+        elements: dict
+        version_added: 1.2.0
+        suboptions:
+          key:
+            description: Key reference. A key that is not in a file has no directory.
+            type: str
+            required: true
+          passphrase:
+            description: Passphrase of the key.
+            type: str
+          rotation_dir:
+            description: The directory of the key's successor and predecessors, if it has one.
+            type: path
       passphrases:
         description:
           - Passphrases to try on the PKCS#12 files and encrypted keys that are found, in order to read their public
@@ -925,6 +944,12 @@ ARGUMENT_SPEC = {
             "max_results": {"type": "int", "default": 5000},
             "contents": {"type": "bool", "default": False},
             "propose": {"type": "bool", "default": False},
+            "near_keys": {
+                "type": "list",
+                "elements": "dict",
+                "no_log": False,
+                "options": {**_options.EXISTING_KEY, "rotation_dir": {"type": "path"}},
+            },
             "passphrases": {
                 "type": "list",
                 "elements": "dict",

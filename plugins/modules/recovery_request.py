@@ -43,6 +43,23 @@ options:
       pin:
         description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
+  pins_from:
+    description: >-
+      Items with the PINs for those of O(keys) that have none. A PIN applies to its own location, and to that key's
+      successor and predecessors.
+    type: list
+    elements: dict
+    version_added: 1.2.0
+    suboptions:
+      key:
+        description: A key reference.
+        type: str
+      pin:
+        description: User PIN of its token.
+        type: str
+      key_id:
+        description: Ignored, so that items in the form of O(keys) are accepted.
+        type: str
   key_owner:
     description: The person or service that the keys belong to, as archived. Required unless O(disk) is set.
     type: str
@@ -188,6 +205,12 @@ ARGUMENT_SPEC = {
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
     **_options.RECOVERY_REQUEST_KEYS,
+    "pins_from": {
+        "type": "list",
+        "elements": "dict",
+        "no_log": False,
+        "options": {**_options.RECOVERY_REQUEST_KEYS["keys"]["options"], "key_id": {"type": "str"}},
+    },
     "key_owner": {"type": "str", "no_log": False},
     "disk": {"type": "str"},
     "destination": {"type": "str"},

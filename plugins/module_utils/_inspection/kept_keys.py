@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
     build_predecessor_name,
     build_successor_name,
 )
@@ -55,7 +56,7 @@ def find_in_files(
     items_by_base: dict[str, KeyItem] = {}
     items_by_staged_path: dict[str, KeyItem] = {}
     for named in items:
-        if reference.is_token(named["key"]):
+        if KeyLocation.of_item(named).file is None:
             continue
         paths = rotation_files.KeyPaths(
             key=named["key"], certificate=named.get("certificate"), rotation_dir=named.get("rotation_dir")

@@ -23,5 +23,6 @@ class Options(IncidentOptions):
     fleet: list[str]
     #: By host, the result of private_key_info, not yet validated.
     found: dict[str, Any] | None
+    found_as: str | None
     revoke_first: bool
     dest: str | None

@@ -19,6 +19,26 @@ class KeyItem(ExistingKeyItem):
     key_owner: str | None
 
 
+class SelectedKey(TypedDict):
+    """An item of ``selection.keys``."""
+
+    key_id: str
+    key: str | None
+    pin: str | None
+
+
+class Selection(TypedDict):
+    """The option ``selection``, which only the controller reads."""
+
+    keys: list[SelectedKey] | None
+    key_ids: list[str]
+    all: bool
+    email: str | None
+    disk: str | None
+    destination: str | None
+    skip_requested: bool
+
+
 class Options(StateDirOptions):
     """The module's options."""
 
@@ -27,6 +47,7 @@ class Options(StateDirOptions):
     places: list[str] | None
     unlisted_destinations: list[str]
     keys: list[KeyItem]
+    selection: Selection | None
 
 
 class PendingRequest(TypedDict):

@@ -57,6 +57,12 @@ class PassphraseItem(TypedDict):
     passphrase: str
 
 
+class NearKeyItem(ExistingKeyItem):
+    """An item of ``search.near_keys``, which only the controller reads."""
+
+    rotation_dir: str | None
+
+
 class SearchOptions(TypedDict):
     """The option ``search``."""
 
@@ -70,6 +76,7 @@ class SearchOptions(TypedDict):
     max_results: int
     contents: bool
     propose: bool
+    near_keys: list[NearKeyItem] | None
     passphrases: list[PassphraseItem]
 
 

@@ -19,11 +19,20 @@ class KeyItem(TypedDict):
     pin: str | None
 
 
+class PinItem(TypedDict):
+    """An item of ``pins_from``, which only the action reads."""
+
+    key_id: str | None
+    key: str | None
+    pin: str | None
+
+
 class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     agent_files: str | None
     keys: list[KeyItem] | None
+    pins_from: list[PinItem] | None
     key_owner: str | None  # the host always receives one
     disk: str | None
     destination: str | None

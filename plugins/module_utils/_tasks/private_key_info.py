@@ -181,12 +181,11 @@ def _inspect_named_keys(
     items: Sequence[protocol.KeyItem], tokens: inspected_tokens.TokenInspection | None, reader: KeyReader
 ) -> list[_InspectedKey]:
     """Return the state of each key in the option ``keys``, in order. Keys on tokens are taken from ``tokens``."""
-    keys_on_tokens = iter(tokens.named_keys if tokens else ())
+    keys_on_tokens = {id(key.item): key for key in tokens.named_keys} if tokens else {}
     keys = []
     for item in items:
-        if reference.is_token(item["key"]):
-            key_on_token = next(keys_on_tokens)
-            keys.append(_convert_token_key(key_on_token))
+        if id(item) in keys_on_tokens:
+            keys.append(_convert_token_key(keys_on_tokens[id(item)]))
         else:
             keys.append(_inspect_key_file(item, reader))
     return keys
@@ -360,7 +359,11 @@ def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKe
     A read error is stored in the result, not raised.
     """
     path, _key_name = reference.parse_path_and_name(item["key"])
-    if not os.path.lexists(path):
+    try:
+        os.lstat(path)
+    except PermissionError as error:  # a directory that cannot be entered may have the key
+        return _InspectedKey(item, path, error=explain_error(error, path))
+    except (OSError, ValueError):
         return _InspectedKey(item, path)
 
     file_info = None
@@ -501,7 +504,7 @@ def _key_exists(key: _InspectedKey) -> bool:
         return True
     if key.on_token:
         return key.on_token.exists
-    if age_locations.is_identity(age_locations.get_reference(key.item)):
+    if key.file_info:  # an identity file may be empty
         return bool(key.facts or key.error)
     return os.path.lexists(key.path)
 

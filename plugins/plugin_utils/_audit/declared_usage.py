@@ -108,7 +108,7 @@ def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterab
     """Yield a description of each source that can state a key's usage, with the usage that it states or None."""
     declared = _read_declared_usage(key)
     # PKCS#11 attributes do not distinguish the signing usages, so the host reports any of them as signature.
-    matches_any_signing_usage = key.on_token and key.usage == "signature"
+    matches_any_signing_usage = not key.is_in_file and key.usage == "signature"
     yield "the key itself", declared if matches_any_signing_usage and declared in usages.SIGNING else key.usage
     yield "keyops_keys", declared
     if key.receipt:

@@ -150,7 +150,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
         return replace(key, kept_as=kept_file.kind, belongs_to=kept_file.key, declared=shared_options)
 
     locations = reader.read_rows("results", read_location)
-    keys = [location for location in locations if isinstance(location, ObservedKey)]
+    keys = [location for location in locations if isinstance(location, (IdentifiedKey, UnreadableKey))]
     for key in keys:
         certificates += key.certificates
 

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items, requested_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -46,6 +46,20 @@ _MAX_NAMED_KEYS = 10
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Report the state of a host's archived keys and, with ``selection``, the recovery requests to create."""
+    selection = task.params["selection"]
+    if selection is None:
+        return _compare(task)
+
+    requested_keys.validate(selection, task.params["places"])
+    result: TaskResult = {"changed": False, "request_problem": None}
+    if requested_keys.includes_lost(selection, task.params["places"]):
+        result = _compare(task)
+    requests = requested_keys.plan(selection, task.params["key_owner"], result.get("lost", []))
+    return {**result, "requests_to_create": requests}
+
+
+def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report for each key location on a host whether its archived key is present, lost, unreadable or replaced."""
     has_requested_locations = task.params["places"] is not None
     items_by_location = {location_notes.normalize(item["key"]): item for item in task.params["keys"]}
@@ -63,7 +77,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         removed_identities = {key: key_ids[0] for key, key_ids in history.items() if key not in not_lost}
         if removed_identities:  # the path of an age identity file in which nothing is expected any longer
             places = _expand_identity_files(locations, removed_identities)
-            return run(replace(task, params={**task.params, "places": places}))
+            return _compare(replace(task, params={**task.params, "places": places}))
 
     states: list[protocol.KeyState] = []
     for location, row in zip(locations, reply.results):
@@ -217,7 +231,7 @@ def _inspect_host(
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
         items = [_build_item(location, items_by_location) for location in key_locations]
-        return task.call(protocol.INSPECT, unknown, keys=items)
+        return task.call(protocol.INSPECT, unknown, keys=items, selection=None)
 
     locations = list(expected) if requested is None else _expand_identity_files(declared, expected)
     reply = inspect_locations(locations)

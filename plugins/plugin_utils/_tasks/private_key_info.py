@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes, volume_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -37,11 +38,14 @@ def run(task: ControllerTask[protocol.Options], disks: Sequence[DiskItem] = ()) 
 
     ``disks`` has the items of the variable that ``volumes.declared_as`` names.
     """
+    search = task.params.get("search")
+    if search:
+        search = search_scope.resolve(search)
     volume_options = task.params.get("volumes")
     if volume_options:
-        result = _inspect_with_volumes(task, volume_options, disks)
+        result = _inspect_with_volumes(task, search, volume_options, disks)
     else:
-        result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
+        result = dict(task.call(protocol.INSPECT, None, spool=None, search=search).raw)
         result.pop("volumes", None)
     limits = dict(_iterate_row_limits(task.params))
 
@@ -64,12 +68,17 @@ def run(task: ControllerTask[protocol.Options], disks: Sequence[DiskItem] = ()) 
 
 
 def _inspect_with_volumes(
-    task: ControllerTask[protocol.Options], options: protocol.VolumeOptions, disks: Sequence[DiskItem]
+    task: ControllerTask[protocol.Options],
+    search: protocol.SearchOptions | None,
+    options: protocol.VolumeOptions,
+    disks: Sequence[DiskItem],
 ) -> TaskResult:
     """Have the host read the headers of its declared and recorded volumes too, and add what the audit compares."""
     notes = slot_notes.read(task.vault, [task.host])[task.host] if task.vault else []
     devices = options["devices"] + volume_reports.list_devices(disks, notes)
-    result = dict(task.call(protocol.INSPECT, None, spool=None, volumes={**options, "devices": devices}).raw)
+    result = dict(
+        task.call(protocol.INSPECT, None, spool=None, search=search, volumes={**options, "devices": devices}).raw
+    )
     reported = result.get("volumes")
     volumes = dict(reported) if isinstance(reported, Mapping) else {}
     volumes["declared"] = [{"device": item["device"], "retired": item["retired"]} for item in disks]

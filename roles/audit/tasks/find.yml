@@ -6,21 +6,15 @@
 - name: Search the host
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
-    search: "{{ __keyops_audit_search | combine(__keyops_more, list_merge='append_rp') }}"
+    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_near_keys}) }}"
     tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
     volumes: "{{ {'devices': __keyops_devices, 'declared_as': 'keyops_disks'} if __keyops_devices else omit }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_devices: "{{ hostvars.localhost.__keyops_compromise.devices[inventory_hostname] | default([]) }}"
-    __keyops_more:
-      contents: true
-      missing_paths: "{{ 'tell' if __keyops_audit_search.missing_paths == 'fail' else __keyops_audit_search.missing_paths }}"
-      paths: >-
-        {{ (keyops_keys | map(attribute='key') | select('match', '/') | map('dirname') | list
-            + keyops_keys | selectattr('rotation_dir', 'defined') | map(attribute='rotation_dir') | list) | unique }}
-      passphrases: >-
-        {{ ['passphrase'] | product(keyops_keys | selectattr('passphrase', 'defined') | map(attribute='passphrase') | select | unique)
-           | batch(1) | map('items2dict', 0, 1) | list }}
+    # Unlike the option keys, this includes the items whose state is absent.
+    __keyops_near_keys: >-
+      {{ keyops_keys | map('dict2items') | map('selectattr', 'key', 'in', ['key', 'passphrase', 'rotation_dir']) | map('list') | map('items2dict') }}
   register: __keyops_searched
   ignore_unreachable: true
   failed_when: false  # the callers report a failed search for its host, and go on with the others

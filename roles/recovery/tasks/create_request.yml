@@ -5,11 +5,12 @@
 - name: Create the recovery request
   keyops.lifecycle.recovery_request:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    keys: "{{ omit if __keyops_asks_for_all | bool or __keyops_asks_for_disk | bool else __keyops_wanted.items_to_request }}"
-    key_owner: "{{ omit if __keyops_asks_for_disk | bool else __keyops_wanted.key_owner }}"
-    disk: "{{ keyops_request_disk | default(omit) }}"
-    destination: "{{ keyops_request_destination | default(omit) }}"
-    email: "{{ keyops_request_email | default(omit) }}"
+    keys: "{{ __keyops_wanted_request['keys'] if 'keys' in __keyops_wanted_request else omit }}"
+    pins_from: "{{ keyops_keys | keyops.lifecycle.key_options('recovery_request') + keyops_request_keys }}"
+    key_owner: "{{ __keyops_wanted_request.key_owner | default(omit) }}"
+    disk: "{{ __keyops_wanted_request.disk | default(omit) }}"
+    destination: "{{ __keyops_wanted_request.destination | default(omit) }}"
+    email: "{{ __keyops_wanted_request.email | default(omit) }}"
     reason: "{{ keyops_reason }}"
     expires_in: "{{ keyops_expires_in }}"
     signing_key: "{{ keyops_requester_key }}"

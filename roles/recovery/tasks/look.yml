@@ -5,7 +5,7 @@
 - name: Find the host's lost keys
   keyops.lifecycle.lost_key_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    places: "{{ __keyops_requested_locations if keyops_request_places is defined else omit }}"
+    places: "{{ keyops_request_places | default(omit) }}"
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
     former_host: "{{ keyops_former_host | default(omit) }}"
     key_owner: "{{ keyops_key_owner }}"

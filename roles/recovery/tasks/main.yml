@@ -26,12 +26,11 @@
     mode: u+rwx
   loop: "{{ __keyops_known.lost | map(attribute='key') | select('match', '/') | map('dirname') | unique }}"
 
-# The request looks at the host again, which replaces __keyops_known with the same facts.
 - name: Request all lost keys
   ansible.builtin.include_tasks: request.yml
   vars:
-    __keyops_unrequested: "{{ __keyops_known.lost | rejectattr('request_id') | list }}"
-  when: __keyops_unrequested | length > 0
+    __keyops_skips_requested: true
+  when: __keyops_known.lost | rejectattr('request_id') | list | length > 0
 
 - name: Restore the keys
   ansible.builtin.include_tasks: "{{ 'recover_owner.yml' if __keyops_known.open_request_ids | length > 1 else 'recover.yml' }}"

@@ -6,34 +6,43 @@
   ansible.builtin.set_fact:
     __keyops_requests_by_owner: []
 
-- name: Check the selection of keys
-  ansible.builtin.assert:
-    that:
-      - not (__keyops_asks_for_all | bool and (__keyops_named | length > 0 or keyops_request_places is defined))
-      - not (keyops_request_disk is defined and (__keyops_asks_for_all | bool or __keyops_named | length > 0 or keyops_request_places is defined))
-      - keyops_request_places is undefined or __keyops_requested_locations | length > 0
-    fail_msg: >-
-      keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or keyops_request_keys, nor can
-      keyops_request_email, and keyops_request_places must not be empty. keyops_request_disk cannot be combined with any of them.
-    quiet: true
+# The host is inspected only if its lost keys are requested.
+- name: Select the keys
+  keyops.lifecycle.lost_key_info:
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
+    places: "{{ keyops_request_places | default(omit) }}"
+    keys: "{{ keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
+    former_host: "{{ keyops_former_host | default(omit) }}"
+    key_owner: "{{ keyops_key_owner }}"
+    selection:
+      key_ids: "{{ keyops_request_key_ids }}"
+      keys: "{{ keyops_request_keys }}"
+      all: "{{ keyops_request_all | bool }}"
+      email: "{{ keyops_request_email | default(omit) }}"
+      disk: "{{ keyops_request_disk | default(omit) }}"
+      destination: "{{ keyops_request_destination | default(omit) }}"
+      skip_requested: "{{ __keyops_skips_requested | default(false) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: __keyops_selected
+
+- name: Show the state of each key
+  ansible.builtin.debug:
+    msg: >-
+      {{ __keyops_selected.results | map(attribute='text') | list + __keyops_selected.omitted_disks
+         or [__keyops_selected.unknown_host or 'No archived key belongs on this host.'] }}
+  when: __keyops_selected.results is defined
+
+- name: Fail unless the requested keys are lost
+  ansible.builtin.fail:
+    msg: "{{ __keyops_selected.request_problem }}"
+  when: __keyops_selected.request_problem is not none
 
 - name: Ensure that the requester has a key and a certificate
   ansible.builtin.import_tasks: requester.yml
 
-- name: Find the host's lost keys
-  ansible.builtin.include_tasks: look.yml
-  when: __keyops_asks_for_lost | bool
-
-- name: Fail unless the requested keys are lost
-  ansible.builtin.fail:
-    msg: "{{ __keyops_known.request_problem }}"
-  when: __keyops_asks_for_lost | bool and __keyops_known.request_problem is not none
-
-# Loop over indexes: Ansible passes the items of a loop to callbacks, and a key may have a PIN.
 - name: Request the keys of each owner
   ansible.builtin.include_tasks: create_request.yml
-  loop: "{{ range(__keyops_wanted_by_owner | length) | list }}"
+  loop: "{{ __keyops_selected.requests_to_create }}"
   loop_control:
-    loop_var: __keyops_owner_number
-  vars:
-    __keyops_wanted: "{{ __keyops_wanted_by_owner[__keyops_owner_number] }}"
+    loop_var: __keyops_wanted_request
+    label: "{{ __keyops_wanted_request.key_owner | default('the disk key') }}"

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The user manages a key on a token, and a certificate that is given as PEM text.
+# The user manages a key that has a URI, and a certificate that is given as PEM text.
 - name: Prepare the requester's key and certificate files
   when:
-    - not keyops_requester_key.lower().startswith('pkcs11:')
+    - keyops_requester_key is not match('[A-Za-z0-9]+:')
     - keyops_requester_certificate.startswith('/')
   block:
     - name: Look for the key

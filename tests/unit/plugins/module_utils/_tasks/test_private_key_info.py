@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
 import os
@@ -240,3 +241,19 @@ def test_a_broken_receipt_is_reported(workshop, look) -> None:
     (workshop.state / "receipts" / f"{key_id(workshop, key)}.json").write_text("{}")
     result = look(key)
     assert result.results[0]["evidence"]["receipt"] is None and len(result.extra["not_looked_at"]) == 1
+
+
+def test_a_key_in_a_closed_directory_is_not_reported_as_absent(look, tmp_path, monkeypatch):
+    key = tmp_path / "closed" / "www.key"
+    lstat = os.lstat
+
+    def deny_key(path, **options):
+        """Refuse as the kernel does for any user but root, who may be running this test."""
+        if str(path) == str(key):
+            raise PermissionError(errno.EACCES, "Permission denied")
+        return lstat(path, **options)
+
+    monkeypatch.setattr(os, "lstat", deny_key)
+    hidden, absent = look(key, tmp_path / "absent.key").results
+    assert not hidden["exists"] and hidden["error"]["class"] == "FileError"
+    assert not absent["exists"] and absent["error"] is None
