@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import escrow_deposit as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -79,7 +80,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     survey = read_survey(task.vault, task.params["recovery_groups"])
     keys, warnings = _choose_keys(survey, group)
 
-    unfinished = f"{dest}.new"
+    # Check mode must not remove the file of a real run, whether that is killed or still writing.
+    unfinished = f"{dest}.check" if task.check_mode else f"{dest}.new"
     _remove(unfinished)
     try:
         with open_vault({"backend": "sqlite", "path": unfinished}) as deposit:
@@ -237,7 +239,9 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
 
     if not keys:
         names = _collect_group_names(other_keys)
-        raise OptionError(f"group: no record in this vault names a recovery group {group!r}{suggest(group, names)}")
+        archive = offer("add it to keyops_recovery_groups, and run the playbook archive", "run", playbook="archive")
+        remedy = suggest(group, names) or f"; {archive}"
+        raise OptionError(f"group: no record in this vault names a recovery group {group!r}{remedy}")
     warnings = []
     if unused_count:
         warnings.append(

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from simulation.checks.transition import Transition, require
@@ -14,6 +15,8 @@ from simulation.checks.transition import Transition, require
 _NEVER_FAIL_IN_CHECK_MODE = ("compromise", "retire_host")
 #: These write reports on every run.
 _REPORTS = ("audit", "status", "adopt", "import_keys")
+#: The warning for a key on a token that other hosts may use (docs/reference/tokens.md).
+_SHARED_TOKEN_KEY = re.compile("is also in use on|other hosts may use it")
 
 
 def _list_changes(step: Transition) -> list[str]:
@@ -30,7 +33,9 @@ def _list_lasting_changes(step: Transition) -> list[str]:
 
 def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
     """Compare a run in check mode with the real run that has followed it."""
-    changes = _list_changes(predicted)
+    # A login needs its library's lock even in check mode, which removes the lock file that a killed run has left.
+    locks = tuple(f"{host.disk}/state/locks/" for host in predicted.world.hosts if host.token)
+    changes = [name for name in _list_changes(predicted) if not name.startswith(locks)]
     require(not changes, "6: --check changes", f"it has changed {changes}")
     yield "6: --check changes nothing"
 
@@ -58,8 +63,11 @@ def _is_predictable(real: Transition) -> bool:
 def is_repeatable(step: Transition) -> bool:
     """Return False for a run that has put a question to the agents, after which the same command means something else.
 
-    ``decide`` then asks a new question, and ``restore_host`` tries to restore the keys.
+    ``decide`` then asks a new question, and ``restore_host`` tries to restore the keys. The same goes for a rotation
+    that has renewed the certificate of a shared token key: if that key is still due, the next one refuses it.
     """
+    if step.run.playbook == "rotate" and _SHARED_TOKEN_KEY.search(step.outcome.screen):
+        return False
     new_objects = step.after.vault.objects.keys() - step.before.vault.objects.keys()
     has_asked = any(name.startswith(("decisions/", "requests/")) for name in new_objects)
     return not (has_asked and step.run.playbook in ("decide", "restore_host"))

@@ -86,7 +86,7 @@ def check_success_means_in_order(step: Transition) -> Iterator[str]:
         if host.is_out_of_service or (not in_use and step.run.playbook == "rotate"):
             continue
         if item.get("state") == "absent":
-            if step.run.playbook == "provision" and "other host" not in step.outcome.screen:
+            if step.run.playbook == "provision" and "stays on the token" not in step.outcome.screen:
                 require(not in_use, "token: not removed", subject)
                 yield "token: an absent key is removed"
             continue
