@@ -22,6 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+
+# Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 

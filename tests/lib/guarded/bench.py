@@ -12,17 +12,15 @@ import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from unittest import mock
 
 from agents import lost_quorum
-from hsm import token_scene
+from hsm import in_process, token_scene, tokens
 from issuers import authorities
 from luks import luks_images
 from plays import story
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 PASSWORD = "a long password for a test"
@@ -59,9 +57,9 @@ class Attempt:
 class Bench:
     """The host ``mail1`` with one key, which any two of anna, ben and carl can recover once it is archived."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, people: dict[str, story.Agent] | None = None) -> None:
         self.directory = directory
-        self.firm = lost_quorum.Firm(directory, _enrol(directory.parent / "guarded-agents"))
+        self.firm = lost_quorum.Firm(directory, people or _enrol(directory.parent / "guarded-agents"))
         self.host = self.firm.scene.machine("mail1")
         self.key = self.host.folder / "mail.key"
         self.csr = self.host.folder / "mail.csr"
@@ -101,12 +99,8 @@ class Bench:
         call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None)
         if self.token is None:
             return modules.run(call)
-        with mock.patch.object(_module, "run_flow", functools.partial(self._run_with_token, _module.run_flow)):
+        with in_process.fresh_library(tokens.SOFTHSM, self.token.store.environment):
             return modules.run(call)
-
-    def _run_with_token(self, run_flow: Callable, flow: Callable, task: object) -> object:
-        """Run a module's flow in a process that has the token."""
-        return run_flow(functools.partial(self.token.machine._step, flow), task)
 
     def use_token(self) -> dict:
         """Give the host a SoftHSM token, and return the item of a signing key on it."""

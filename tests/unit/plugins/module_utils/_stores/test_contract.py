@@ -1,0 +1,205 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Every store goes through the whole lifecycle with the real actions, and is killed after each durable step."""
+
+from __future__ import annotations
+
+import itertools
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from faults import durable_steps
+from guarded.bench import Bench
+from hsm import tokens
+from plays import story
+from stores import toy_store
+from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import contract
+
+CASES = [
+    (Files, "key_agreement"),
+    (Files, "authentication"),
+    (AgeIdentities, "key_agreement"),
+    (Tokens, "key_agreement"),
+    (Tokens, "authentication"),
+    (Toys, "authentication"),
+]
+#: Of the durable steps of each task, the run is killed after none, after some, or after each.
+STRIDES = [
+    pytest.param(None, id="no kill"),
+    pytest.param(9, id="some kills", marks=pytest.mark.system),
+    pytest.param(1, id="all kills", marks=pytest.mark.full),
+]
+
+
+class Lifecycle:
+    """One key in one store. Each stage runs a task from the same state again and again, killed at another step."""
+
+    def __init__(self, store: Files, usage: str, stride: int | None) -> None:
+        self.store = store
+        self.bench = store.bench
+        self.stride = stride
+        self.decrypts = usage == "key_agreement"
+        self.item = {**store.item, "usage": usage, "algorithm": store.algorithm}
+        if store.has_certificates:
+            purpose = "emailProtection" if self.decrypts else "serverAuth"
+            request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
+            self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
+        self.options = {"keys": [self.item], **self.bench.archiving}
+
+    def generate(self) -> str:
+        """Generate, archive and certify the key, and return its ID."""
+        seen = []
+
+        def check_killed() -> None:
+            seen[:] = self.store.list_in_use()
+
+        def check_done() -> None:
+            (key_id,) = self.store.list_in_use()
+            assert self.store.list_all() == {key_id}
+            assert seen in ([], [key_id])
+            self._check_usable(key_id)
+            seen.clear()
+
+        self._run("provisioned_keys", self.options, check_killed, check_done)
+        return self._read_key_id()
+
+    def rotate(self, old_id: str) -> str:
+        """Replace the key, and return the new one's ID."""
+        old = old_id[:ID_DIGITS]
+
+        def check_killed() -> None:
+            in_use = self.store.list_in_use()
+            assert in_use
+            assert old in self.store.list_all() or not self.decrypts
+            if self.decrypts:
+                assert self._list_archived().issuperset(in_use)
+
+        def check_done() -> None:
+            (new,) = self.store.list_in_use()
+            assert new != old
+            assert self.store.list_all() == ({old, new} if self.decrypts else {new})
+            self._check_usable(new)
+
+        self._run("rotated_keys", {**self.options, "key_ids": [old_id]}, check_killed, check_done)
+        return self._read_key_id()
+
+    def remove(self, key_id: str) -> None:
+        """Remove the key in use. An age identity file is one item, so its predecessors go with it."""
+        others = self.store.list_all() - {key_id[:ID_DIGITS]}
+
+        def check_killed() -> None:
+            assert self._list_archived().issuperset(others - self.store.list_all())
+
+        def check_done() -> None:
+            assert not self.store.list_in_use()
+            assert self.store.list_all() == (set() if "format" in self.item else others)
+
+        options = {**self.options, "keys": [{**self.item, "state": "absent"}]}
+        self._run("provisioned_keys", options, check_killed, check_done)
+
+    def recover(self, key_id: str) -> None:
+        """Have two agents recover the key to its location."""
+        firm = self.bench.firm
+        keys = [{"key_id": key_id, **self.store.locate(key_id)}]
+        requester = firm.scene.requester(self.bench.host)
+        asked = self.bench.succeed("recovery_request", keys=keys, key_owner="owner", reason="a test", **requester)
+        for name in ("anna", "ben"):
+            firm.people[name].approve(firm.path, asked["request_id"], "owner")
+
+        def check_killed() -> None:
+            assert self.store.list_in_use() in ([], [key_id[:ID_DIGITS]])
+
+        def check_done() -> None:
+            assert self.store.list_in_use() == [key_id[:ID_DIGITS]]
+
+        self._run("key_recovery", {"request_id": asked["request_id"], "keys": keys}, check_killed, check_done)
+
+    def _run(self, action: str, options: dict, check_killed: Callable, check_done: Callable) -> None:
+        def run_task() -> dict:
+            return self.bench.succeed(action, **options)
+
+        if self.stride:
+            self._kill_and_repeat(run_task, check_killed, check_done)
+        assert run_task()["changed"]
+        check_done()
+        assert not run_task()["changed"]
+
+    def _kill_and_repeat(self, run_task: Callable, check_killed: Callable, check_done: Callable) -> None:
+        """Try the kill points, and leave the bench as it was."""
+        directory = self.bench.directory
+        saved = shutil.copytree(directory, directory.with_name(f"{directory.name}-saved"), symlinks=True)
+        libraries = [tokens.SOFTHSM] if self.bench.token else []
+        for number in itertools.count(1, self.stride):
+            was_killed = durable_steps.run_until_step(run_task, number, libraries=libraries).was_killed
+            if was_killed:
+                print(f"killed after step {number}")
+                check_killed()
+                run_task()
+                check_done()
+            shutil.rmtree(directory)
+            shutil.copytree(saved, directory, symlinks=True)
+            if not was_killed:
+                break
+        assert number > 1
+        shutil.rmtree(saved)
+
+    def _check_usable(self, key_id: str) -> None:
+        """Check that the key has its certificate, and an archive exactly if it decrypts."""
+        assert (key_id in self._list_archived()) == self.decrypts
+        if self.store.has_certificates:
+            assert self._read_certified_id().startswith(key_id)
+
+    def _list_archived(self) -> set[str]:
+        if not self.bench.vault_path.exists():
+            return set()
+        return {path.split("/")[1][:ID_DIGITS] for path in self.bench.read_vault("records/")}
+
+    def _read_certified_id(self) -> str:
+        public_key = x509.load_pem_x509_certificate(self.bench.certificate.read_bytes()).public_key()
+        encoding = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+        return canonical.hash_bytes(public_key.public_bytes(*encoding))
+
+    def _read_key_id(self) -> str:
+        """Return the whole ID of the key in use."""
+        if self.store.has_certificates:
+            return self._read_certified_id()
+        (short_id,) = self.store.list_in_use()
+        archived = [path.split("/")[1] for path in self.bench.read_vault("records/")]
+        return next(key_id for key_id in archived if key_id.startswith(short_id))
+
+
+@pytest.fixture(name="people", scope="module")
+def _people(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("agents")
+    names = ("anna", "ben", "carl")
+    return {name: story.make_agent(directory, name, "EC:P-256", wrapping="RSA:2048") for name in names}
+
+
+@pytest.mark.parametrize("stride", STRIDES)
+@pytest.mark.parametrize(("kind", "usage"), CASES)
+def test_the_lifecycle(tmp_path: Path, monkeypatch, people, kind, usage, stride):
+    directory = tmp_path / "bench"
+    directory.mkdir(mode=0o700)
+    monkeypatch.setenv("XDG_STATE_HOME", str(directory / "controller-state"))
+    with toy_store.registered():
+        lifecycle = Lifecycle(kind(Bench(directory, people)), usage, stride)
+        key_id = lifecycle.rotate(lifecycle.generate())
+        lifecycle.remove(key_id)
+        if lifecycle.decrypts:
+            lifecycle.recover(key_id)
+
+
+def test_one_class_can_implement_every_protocol():
+    protocols = [kind for kind in contract.ReversibleKeyStore.__mro__ if kind.__module__.endswith(".store")]
+    methods = [name for protocol in protocols for name in vars(protocol) if not name.startswith("_")]
+    assert len(protocols) == 6
+    assert sorted(methods) == sorted(set(methods))
