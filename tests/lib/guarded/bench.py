@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from agents import lost_quorum
-from hsm import in_process, token_scene, tokens
+from hsm import token_scene
 from issuers import authorities
 from luks import luks_images
 from plays import story
@@ -95,12 +95,11 @@ class Bench:
         options = {**{name: value for name, value in defaults.items() if name in spec}, **options}
         own = {"inventory_hostname": "mail1", "groups": {"all": ["mail1"]}, **(variables or {})}
         site = runs.Site(self.directory / "inventory.yml", {}, {"mail1": own})
+        if self.token:
+            site.token_environments["mail1"] = self.token.store.environment
         task_variables = Variables({**own, "hostvars": _HostVariables(site.hosts)})
         call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None)
-        if self.token is None:
-            return modules.run(call)
-        with in_process.fresh_library(tokens.SOFTHSM, self.token.store.environment):
-            return modules.run(call)
+        return modules.run(call)
 
     def use_token(self) -> dict:
         """Give the host a SoftHSM token, and return the item of a signing key on it."""

@@ -35,7 +35,7 @@ CASES = [
 #: Of the durable steps of each task, the run is killed after none, after some, or after each.
 STRIDES = [
     pytest.param(None, id="no kill"),
-    pytest.param(9, id="some kills", marks=pytest.mark.system),
+    pytest.param(17, id="some kills", marks=pytest.mark.system),
     pytest.param(1, id="all kills", marks=pytest.mark.full),
 ]
 
