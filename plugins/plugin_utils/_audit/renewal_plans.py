@@ -3,7 +3,7 @@
 
 """Build a declared key's plan from the audit's facts, so that the audit and the playbook rotate cannot disagree.
 
-The audit has no rule of its own for when a certificate is due (_keys/due_reasons.py). A remedy names rotate only if the
+The audit has no rule of its own for when a certificate is due (due_reasons.py). A remedy names rotate only if the
 plan has a step. A whole plan is built only for a key that has a finding, so the other keys cost little.
 """
 
@@ -296,7 +296,7 @@ def _find_obstacle(key: ObservedKey) -> str | None:
 
 
 def _find_first_record_time(key: ObservedKey, vault: ObservedVault) -> datetime.datetime | None:
-    """Return the time of the key's first record, among those that a rotation trusts (_keys/key_records.py)."""
+    """Return the time of the key's first record, among those that a rotation trusts (key_records.py)."""
     key_id = str(key.key_id)
     sealed_key = key.receipt.sealed_key if key.receipt else None
     texts = [vault.created.get(key_id)]

@@ -13,7 +13,7 @@ true:
    absent do not count (absences.py).
 
 Signing keys and keys with ``destroy_unarchived`` never come here. Any key on a token must also pass
-_keys/token_removal.py.
+token_removal.py.
 """
 
 from __future__ import annotations
