@@ -37,7 +37,7 @@ class _FunctionList(ctypes.Structure):
 
 @contextlib.contextmanager
 def fresh_library(path: str, environment: Mapping[str, str]) -> Iterator[None]:
-    """Let the block initialize a library with these environment variables, and finalize it afterwards.
+    """Let the block initialize a library with these environment variables, and unload it afterwards.
 
     No session, login or cached object is left for the next block, which may have other tokens.
     """
@@ -45,9 +45,7 @@ def fresh_library(path: str, environment: Mapping[str, str]) -> Iterator[None]:
         try:
             yield
         finally:
-            library = pkcs11._loaded.get(path)
-            if library is not None:
-                library.finalize()
+            pkcs11.unload(path)
 
 
 def watch_durable_steps(path: str, on_step: Callable[[], None]) -> None:

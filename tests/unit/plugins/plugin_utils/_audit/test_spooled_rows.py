@@ -30,7 +30,7 @@ def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def _gather(sent: dict) -> dict:
     def call(_step: None, _relay: None, _predicting: bool, **changed: object) -> HostReply:
-        assert changed == {"spool": None}, "the option is the controller's"
+        assert changed == {"spool": None, "search": None}, "the option is the controller's"
         return HostReply(False, sent["results"], None, sent)
 
     return private_key_info.run(ControllerTask({"spool": True}, None, False, "web1", "ops", call))
