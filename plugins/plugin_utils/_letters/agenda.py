@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     change_plan,
     retirement,
@@ -192,7 +193,8 @@ class _AgendaBuilder:
         A change is pending where archive records have other agents, or another threshold, than the inventory.
         """
         changeable = self._select_changeable_revisions()
-        differences = change_plan.find_outdated_groups(self._groups, changeable)
+        replaced_ids = self._find_replaced_disk_keys()
+        differences = change_plan.find_outdated_groups(self._groups, changeable, replaced_ids)
         self._mark_kem_groups(differences)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
@@ -200,6 +202,8 @@ class _AgendaBuilder:
         if blocked_problems:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
+        if not changes:
+            self.agenda.notes += self._describe_replaced_disk_keys(replaced_ids)
 
         for change in self._select_allowed(changes, changeable, find_policy):
             self.agenda.plan.append(change.describe())
@@ -235,6 +239,29 @@ class _AgendaBuilder:
         self.agenda.warnings = verdict.warnings
         self.agenda.problems += [verdict.explain_refusal(name) for name in verdict.refusals]
         return [change for change in changes if change.difference.group.name not in verdict.refusals]
+
+    def _find_replaced_disk_keys(self) -> set[str]:
+        """Return the IDs of the recoverable disk keys whose volume has a newer one.
+
+        If one of their groups loses its quorum, they can be neither archived again nor written off, and need not be.
+        """
+        key_ids = set()
+        for notes in self._survey.slot_notes.values():
+            current_ids = {note.key_id for note in slot_notes.find_current(notes).values()}
+            key_ids.update(note.key_id for note in notes if note.key_id not in current_ids)
+        archived_ids = key_ids.intersection(self._survey.keys)
+        return {key_id for key_id in archived_ids if self._survey.keys[key_id].is_recoverable}
+
+    def _describe_replaced_disk_keys(self, key_ids: Iterable[str]) -> list[str]:
+        """Return a list with one message if former agents can decrypt any of these keys, or else an empty list."""
+        former_names: set[str] = set()
+        for key_id in key_ids:
+            former_names.update(self._survey.keys[key_id].former_quorum)
+        if not former_names:
+            return []
+
+        names = ", ".join(sorted(former_names))
+        return [f"{names} still form a quorum for replaced disk keys, which open old copies of a volume's header."]
 
     def _mark_kem_groups(self, differences: Sequence[change_plan.OutdatedGroup]) -> None:
         """Mark the groups with shares of an ML-KEM key. Written-off keys count: agents on a server process them too."""
