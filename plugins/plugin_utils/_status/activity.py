@@ -101,7 +101,8 @@ def read_events(vault: Vault) -> list[Event]:
 
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
     """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
-    selection = event_index.Selection(" ".join([*ACTIONS, "alarm", "policy"]), _may_be_needed, _is_needed)
+    # The name omits the notes of the policy. Release 1.1.0 wrote none, so its index is complete and stays valid.
+    selection = event_index.Selection(" ".join([*ACTIONS, "alarm"]), _may_be_needed, _is_needed)
     return event_index.read_selected(vault, selection)
 
 
