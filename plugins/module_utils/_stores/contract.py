@@ -15,7 +15,7 @@ can, and an operation that it lacks fails with one error. Other differences are 
 | activate                  | RotatingStore   | _rotation/key_switch.py                         |
 | restore                   | RestoringStore  | _rotation/key_restore.py                        |
 
-Every store keeps these promises, which test_contract.py checks with a kill after each durable step:
+Every store keeps these promises, which tests/unit/stores/ checks with a kill after each durable step:
 
 1. A new key appears completely or not at all, and never replaces another.
 2. A key is destroyed only with a permit for that key.
