@@ -1,3 +1,4 @@
+---
 bugfixes:
   - key_rotation - an old signing key on a token is destroyed only if the new key works and the host has recorded the replacement; its CSR is then removed too.
   - key_rotation - ``state=announced`` completes an interrupted switch on a token, instead of leaving two keys with one label.

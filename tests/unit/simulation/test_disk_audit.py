@@ -70,7 +70,8 @@ def test_only_a_replaced_key_is_past_its_retention_and_no_other_rule_applies(dis
     disk_site.run("rotate", rotate_key_ids=[disk_site.key_id])
     disk_site.world.clock.advance(days=2 * 365 + 30)
     findings = disk_site.audit(succeeds=None, policy=RETENTION)
-    assert [kind for kind, _name in findings if kind != "KL036"] == ["KL034"]
+    of_disks = [(kind, name) for kind, name in findings if name != "ca.key"]  # the profile allows no CA with P-256
+    assert [kind for kind, _name in of_disks if kind != "KL036"] == ["KL034"], findings
 
 
 def test_a_key_that_is_enrolled_after_the_scan_is_not_marked_stale(disk_site, monkeypatch):

@@ -49,9 +49,12 @@ class World:
     request_id: str = ""
     freeze_id: str = ""
     objects: dict[str, bytes] = field(default_factory=dict)
+    receipts: dict[Path, bytes] = field(default_factory=dict)
 
     def exchange(self, broken: dict[str, bytes | None]) -> None:
-        """The vault as it was made, but for these objects."""
+        """The vault and the host's receipts as they were made, but for these objects."""
+        for path, content in self.receipts.items():
+            path.write_bytes(content)
         self.vault = MemoryVault()
         self.vault.create(self.objects)
         for path, content in broken.items():
@@ -71,6 +74,8 @@ def _world(enrolled: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> I
         _make_keys(world)
         _ask_and_approve(world)
         world.objects = world.vault.read(path for folder in paths.PREFIXES for path in world.vault.list(f"{folder}/"))
+        world.receipts = {path: path.read_bytes() for path in world.host.folder.glob("state/receipts/*.json")}
+        assert len(world.receipts) == len(ARCHIVED)
         yield world
 
 
