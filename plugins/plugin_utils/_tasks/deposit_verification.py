@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import deposit_verification as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import (
     DepositReceipt,
@@ -123,7 +124,8 @@ def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -
         for earlier in DepositReceipt.iter_unverified([existing.content]):
             if earlier.digest == manifest.digest and earlier.deposited == manifest.created:
                 return False
-        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; choose another path")
+        remedy = offer("choose another path", "correct")
+        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; {remedy}")
 
     if not task.check_mode:
         now = times.format_time(times.now())

@@ -72,7 +72,9 @@ def _exchange_receipt(simulation: Simulation) -> None:
     """Have the agency verify the deposit and sign a receipt, and store that."""
     world = simulation.world
     agency = world.office.agents[world.office.escrow_members[0]].files.folder
-    receipt = {"keyops_deposit_receipt": str(world.desk / "deposit.receipt")}
+    path = world.desk / "deposit.receipt"
+    path.unlink(missing_ok=True)  # the previous one has been sent
+    receipt = {"keyops_deposit_receipt": str(path)}
     verification = {
         "keyops_deposit_file": str(world.deposit_path),
         "keyops_depositor_certificate": str(world.officer_certificate),
