@@ -11,6 +11,7 @@ from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.loaded_keys import LoadedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     AppliedDecision,
@@ -48,6 +49,11 @@ def registered() -> Iterator[None]:
         registry.unregister(TOY)
 
 
+def _require_permit(key: PrivateKey, permit: Permit) -> None:
+    if key.facts.key_id != permit.key_id:
+        raise KeyExists("another key has taken the place of the one to remove; run again")
+
+
 class ToyStore(GeneratingStore, ProvingStore, RotatingStore):
     def __init__(self, context: StoreContext) -> None:
         self._path = Path(context.state_dir, FILE_NAME)
@@ -70,8 +76,7 @@ class ToyStore(GeneratingStore, ProvingStore, RotatingStore):
         for decision in decisions:
             spec = decision.spec
             if decision.action in ("remove", "replace"):
-                old = keys.pop(spec.key)
-                assert old.facts.key_id == decision.required_permit.key_id
+                _require_permit(keys.pop(spec.key), decision.required_permit)
             if decision.action in ("create", "replace"):
                 (keys[spec.key],) = generate([(spec.new_algorithm, spec.usage)])
             if decision.action in ("create", "replace", "remove"):
@@ -106,6 +111,5 @@ class ToyStore(GeneratingStore, ProvingStore, RotatingStore):
 
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: Permit) -> None:
         keys = self._read()
-        old = keys.pop(key.location)
-        assert old.facts.key_id == permit.key_id
+        _require_permit(keys.pop(key.location), permit)
         self._write(keys)

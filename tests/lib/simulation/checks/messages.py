@@ -81,7 +81,12 @@ def check_mistyped_vault(step: Transition) -> Iterator[str]:
         changes = [path for path in changed if path.startswith((receipts, str(host.keys_dir)))]
         declared = {item["key"] for item in host.items.values()}
         has_receipt = not declared.isdisjoint(_list_receipt_locations(step.before, receipts))
-        if has_receipt and host not in step.ledger.misdirected_hosts:
+        if has_receipt and changes and step.run.playbook == "import_keys":
+            # An import names none of the host's own keys, and a host may use several vaults.
+            is_warned = "in a different vault" in step.outcome.screen or host in step.ledger.misdirected_hosts
+            require(is_warned, "1: wrong vault", "an import into another vault has given no warning")
+            step.ledger.misdirected_hosts.add(host)
+        elif has_receipt and host not in step.ledger.misdirected_hosts:
             require(not changes, "1: wrong vault", f"the run has changed {changes}")
             yield "1: a mistyped vault changes no key"
         elif changes:
