@@ -39,18 +39,18 @@ help:
 	@$(help_lines) | grep -v $(foreach target,$(first_targets),-e '^  make $(target)\s') | sort | expand -t 37
 
 .PHONY: test
-test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (4 minutes)
+test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (6 minutes)
 	@$(run_stages) --interval 15 $(quick_stages)
 	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
 
 .PHONY: test-system
-test-system: components ## Run the slower tests and those with real components; as root, install system packages (20 minutes)
+test-system: components ## Run the slower tests and those with real components; as root, install system packages (34 minutes)
 	@$(run_stages) --jobs 3 $(system_stages)
 	@echo "Next, for whole matrices, random histories, sanity and the site: make test-all"
 
 .PHONY: test-all
 test-all: export KEYOPS_TEST_ALL := true
-test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (50 minutes)
+test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (over an hour)
 	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
 .PHONY: collection
