@@ -245,7 +245,7 @@ class _AgendaBuilder:
 
         If one of their groups loses its quorum, they can be neither archived again nor written off, and need not be.
         """
-        key_ids = set()
+        key_ids: set[str] = set()
         for notes in self._survey.slot_notes.values():
             current_ids = {note.key_id for note in slot_notes.find_current(notes).values()}
             key_ids.update(note.key_id for note in notes if note.key_id not in current_ids)
