@@ -70,6 +70,22 @@ def test_no_key_is_made_in_place_of_a_lost_one(
     assert shlex.split(command) == ["ansible-playbook", *inventory, "keyops.lifecycle.request", *wanted]
 
 
+@pytest.mark.parametrize("regenerate", ["never", "fail", "partial_idempotence", "full_idempotence"])
+def test_no_value_of_regenerate_but_always_replaces_a_lost_key(host: story.Machine, regenerate: str) -> None:
+    lose(host, "mail.key")
+    for check_mode in (True, False):
+        with pytest.raises(KeyLost):
+            host.run("private_key", check_mode=check_mode, keys=[item(host, regenerate=regenerate)])
+    assert not (host.folder / "mail.key").exists()
+
+
+def test_the_waiver_for_unarchived_keys_replaces_no_lost_key(host: story.Machine) -> None:
+    lose(host, "mail.key")
+    with pytest.raises(KeyLost):
+        host.run("private_key", keys=[item(host, destroy_unarchived=True)])
+    assert not (host.folder / "mail.key").exists()
+
+
 def test_a_rebuilt_host_misses_its_key_under_another_spelling_of_the_path(host: story.Machine) -> None:
     lose(host, "mail.key")
     (host.folder / "state").rename(host.folder / "gone")
