@@ -12,6 +12,7 @@ from __future__ import annotations
 import datetime
 import hashlib
 import re
+from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity
@@ -162,7 +163,7 @@ def _read_time(element: der.Element) -> str | None:
     return timestamp.isoformat() + "Z"
 
 
-def _key_identifiers_agree(extensions: dict[str, bytes]) -> bool:
+def _key_identifiers_agree(extensions: Mapping[str, bytes]) -> bool:
     """Return whether the authority key identifier equals the subject key identifier, or either is missing."""
     try:
         fields = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))

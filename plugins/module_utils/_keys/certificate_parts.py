@@ -8,7 +8,7 @@ Nothing is verified. No library is used, so the result does not depend on a libr
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -43,9 +43,9 @@ class Parts:
     """
 
     kind: str
-    fields: list[Element]
+    fields: Sequence[Element]
     public_key: bytes
-    extensions: dict[str, bytes] | None
+    extensions: Mapping[str, bytes] | None
     der: bytes
 
 

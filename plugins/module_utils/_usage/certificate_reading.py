@@ -16,6 +16,7 @@ Invariants:
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import TypedDict
 
@@ -113,7 +114,7 @@ def _parse_certificate_or_csr(data: bytes, source: str, tolerant: bool) -> Certi
         return facts
 
 
-def _read_usages(extensions: dict[str, bytes]) -> _Usages:
+def _read_usages(extensions: Mapping[str, bytes]) -> _Usages:
     """Return the key usage, extended key usage and CA flag from DER extension values by OID."""
     key_usage = None
     if _KEY_USAGE in extensions:
@@ -128,7 +129,7 @@ def _read_usages(extensions: dict[str, bytes]) -> _Usages:
     return {"key_usage": key_usage, "extended_key_usage": purposes, "is_authority": _is_ca(extensions)}
 
 
-def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
+def _read_application_policies(extensions: Mapping[str, bytes]) -> list[str]:
     """Return the OIDs of Microsoft's application policies, encoded as certificatePolicies (RFC 5280 4.2.1.4)."""
     if _APPLICATION_POLICIES not in extensions:
         return []
@@ -140,7 +141,7 @@ def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
     return [der.read_oid(policy[0]) for policy in policies]
 
 
-def _is_ca(extensions: dict[str, bytes]) -> bool:
+def _is_ca(extensions: Mapping[str, bytes]) -> bool:
     """Return the CA flag of basicConstraints. If it is unreadable, return True, which assumes that the key signs."""
     try:
         fields = der.read_sequence(extensions.get(_BASIC_CONSTRAINTS, b"\x30\x00"))

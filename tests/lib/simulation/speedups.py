@@ -11,7 +11,10 @@ import functools
 from collections.abc import Iterator
 from unittest import mock
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
@@ -22,6 +25,9 @@ _CACHED_PARSERS = (
     (record, "parse"),
     (dsse, "_parse_envelope"),
     (certificate_reading, "_parse_certificate_or_csr"),
+    (certificate_parts, "read"),
+    (describe, "_format_distinguished_name"),
+    (ca_replies, "_normalize_name"),
 )
 
 
