@@ -50,6 +50,7 @@ def test_openssl_reads_a_generated_key(name):
     assert key_file.read_facts(content).bound_usage == usage
 
 
+@pytest.mark.full(except_first=5)
 @pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("options", [[], ["-outform", "DER"], ["-aes256", "-pass", f"pass:{PASSPHRASE}"]])
@@ -69,6 +70,7 @@ def test_a_key_without_a_seed_is_named(name):
         key_file.read_facts(generate_in_form(name, "priv-only"))
 
 
+@pytest.mark.full(except_first=4)
 @pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("position", [0, -1])
@@ -82,6 +84,7 @@ def test_a_seed_that_differs_from_the_expanded_key_is_refused(name, position):
         key_file.read_facts(pkcs8.encode(replace(info, key=mixed)))
 
 
+@pytest.mark.full(except_first=4)
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["ml-dsa-44", "ml-kem-768"])
 @pytest.mark.parametrize("octets", ["", "8000", "800100", "3000", "3006020100020100", "0500"])

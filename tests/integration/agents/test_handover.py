@@ -63,6 +63,7 @@ def test_the_playbooks_and_then_openssl_alone(tmp_path: Path) -> None:
         assert terminal.run("check key") == f"key.pem is the key {key_id}\n"
 
 
+@pytest.mark.full
 def test_the_playbook_replace_agent(tmp_path: Path) -> None:
     office = Office(tmp_path)
     (lost, helper, recipient), successor = office.scene.agents, office.enrol("berta")

@@ -133,6 +133,7 @@ QUORUMS = [
 ]
 
 
+@pytest.mark.full(except_first=3)
 @pytest.mark.parametrize(("quorum", "shell"), list(zip(QUORUMS, itertools.cycle(("bash", "sh")))), ids=str)
 def test_the_page_opens_a_key(quorum: tuple[str, str, tuple], shell: str, story: Story, tmp_path: Path) -> None:
     key, group, places = quorum
@@ -203,6 +204,7 @@ def _token_story(tmp_path_factory: pytest.TempPathFactory) -> tuple[Story, dict[
     return story, public
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("label", ["rsa", "ec", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad"])
 def test_the_page_opens_a_key_from_a_token(label: str, token_story: tuple, tmp_path: Path) -> None:
     story, public = token_story

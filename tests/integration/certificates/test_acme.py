@@ -134,6 +134,7 @@ def issue(pebble: Pebble, settings: dict, *csrs: str) -> list[str]:
     return [row["issued"] for row in result["results"]]
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("algorithm", ["rsa-2048", "ec-p384", "ec-p521"])
 def test_keys_with_the_same_names_get_their_own_certificates(pebble: Pebble, tmp_path: Path, algorithm: str) -> None:
     account = {"key": str(tmp_path / "account.key"), "passphrase": "a long passphrase"}
@@ -207,6 +208,7 @@ def test_the_preferred_chain(pebble: Pebble, tmp_path: Path) -> None:
     assert "no chain to 'No Such Root'" in warning and name in warning
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("key_type", ["RSA", "EC"])
 def test_the_account_key_of_certbot(pebble: Pebble, tmp_path: Path, key_type: str) -> None:
     """The JWK is written with josepy, as certbot does. It must reach the account that the same key has as PEM."""

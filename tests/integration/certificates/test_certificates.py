@@ -91,6 +91,7 @@ def check_certified(host: story.Machine, root: CaFiles) -> dict[str, str]:
     return known
 
 
+@pytest.mark.full
 def test_provision_then_rotate_with_an_authority(
     scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
@@ -364,6 +365,7 @@ def test_a_refusal_by_the_pki_engine_keeps_the_other_certificates(
     assert again.process.wait(240) == 2 and f"No certificate for {host.folder}/bad.key: " in again.text(), again.text()
 
 
+@pytest.mark.full
 def test_a_pki_engine_without_an_issuer_is_not_an_outage(
     host: story.Machine, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -303,6 +303,7 @@ def test_the_certificate_in_service_names_the_stolen_key_and_never_its_successor
     assert fleet.compromise(key_ids=[read_id(item)])["changed"]
 
 
+@pytest.mark.full
 def test_the_playbook_retires_a_host(fleet):
     web1 = fleet.hosts["web1"]
     items = [web1.plant("www", *TLS), web1.item("mail", usage="key_agreement", passphrase="a passphrase")]

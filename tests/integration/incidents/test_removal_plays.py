@@ -46,6 +46,7 @@ def _add_archived_key(site: Site) -> str:
     return site.generate()
 
 
+@pytest.mark.full
 def test_a_reinstalled_host_under_another_account_announces_the_second_vault(site):
     _add_archived_key(site)
     shutil.rmtree(site.host.folder / "state")
@@ -81,6 +82,7 @@ def test_provision_keeps_an_absent_key_of_lost_agents(site):
     assert site.has(key_id)
 
 
+@pytest.mark.full
 def test_rotate_removes_an_old_key_only_after_archive_has_sealed_it_again(site):
     key_id = _add_archived_key(site)
     site.rotate(key_id)
@@ -93,6 +95,7 @@ def test_rotate_removes_an_old_key_only_after_archive_has_sealed_it_again(site):
     assert site.recover(key_id) == key_id
 
 
+@pytest.mark.full
 def test_deliver_keeps_a_key_of_former_agents_until_archive_has_sealed_it_again(site):
     key_id = _add_archived_key(site)
     export = {"dest": str(site.directory / "owner.p12"), "password": removal_site.PASSWORD}
@@ -106,6 +109,7 @@ def test_deliver_keeps_a_key_of_former_agents_until_archive_has_sealed_it_again(
     assert site.recover(key_id) == key_id
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("is_waived", [False, True])
 def test_compromise_removes_a_stolen_key_of_former_agents_only_if_waived(site, is_waived):
     key_id = _add_archived_key(site)
@@ -169,6 +173,7 @@ def _list_revoked(ca: Path) -> list[str]:
     return serials
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("state", ["retired", "compromised"])
 def test_the_printed_command_returns_a_host_to_service(site, state):
     site.declare(usage="signature")

@@ -72,6 +72,7 @@ def test_ansible_ends_in_the_same_state(name):
     assert simulated.ending == real.ending
 
 
+@pytest.mark.full
 def test_a_service_that_the_rotation_leaves_down_stops_later_batches():
     """The player has no batches, so it only sets up the fleet."""
     with history.create_directory() as directory, runner.start(directory, RealClock(), playbooks.play, print) as fleet:

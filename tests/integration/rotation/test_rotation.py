@@ -83,6 +83,7 @@ def test_a_kill_after_each_effect(hosts: Hosts) -> None:
     assert number > 25, "there are fewer effects than a rotation of three keys has"
 
 
+@pytest.mark.full
 def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
     usual = run_in_child(hosts.next().run_role)[1]
     wanted, hits = soak.times(3), 0

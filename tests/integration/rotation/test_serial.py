@@ -146,6 +146,7 @@ def test_a_strict_host_of_the_last_batch_stops_the_first(fleet: Fleet) -> None:
     assert "did you mean keyops_policy?" in run.text and run.text.count("PLAY [Provision keys]") == 1
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 def test_a_value_in_the_inventory_is_refused(fleet: Fleet, playbook: str) -> None:
     fleet.add("a")

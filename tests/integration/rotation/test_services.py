@@ -463,6 +463,7 @@ def test_a_new_directory_can_be_traversed_under_any_umask(estate):
     assert stat.S_IMODE((estate.host.folder / "tls").stat().st_mode) == 0o711
 
 
+@pytest.mark.full
 def test_playbooks_renew_with_the_same_key_and_tell_again_after_a_failure(estate, tmp_path):
     item, told = estate.item("www", reuse_key=True), tmp_path / "log" / "told"
     estate.provision(item)

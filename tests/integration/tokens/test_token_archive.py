@@ -241,6 +241,7 @@ def test_a_key_from_a_token_goes_into_a_file_where_every_agent_allows_it(scene, 
     assert story.openssl("pkey", "-in", place[key_id]["key"], "-pubout", "-outform", "DER") == archived["mail"]
 
 
+@pytest.mark.full
 def test_nss_gives_keys_out_and_takes_none_in(scene, host):
     """What NSS's token can do, and its refusals in words."""
     nss = Host(scene, "nss1", (), nss=True)

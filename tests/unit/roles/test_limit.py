@@ -175,6 +175,7 @@ def test_every_playbook_has_a_row_and_begins_with_the_check() -> None:
         assert first.get("ansible.builtin.import_playbook") in ("imports/check_hosts.yml", "imports/any_host.yml"), path
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("playbook", [name for name, row in TABLE.items() if row.only_warns])
 def test_a_limit_that_leaves_no_work_is_a_warning(tmp_path: Path, playbook: str) -> None:
     row = TABLE[playbook]
@@ -208,6 +209,7 @@ def test_a_retirement_without_an_inventory_needs_localhost(tmp_path: Path) -> No
     run(tmp_path, "retire_host", *arguments, "--limit", "mail1").assert_refused("--limit excludes localhost")
 
 
+@pytest.mark.full(except_first=3)
 @pytest.mark.parametrize("playbook", [name for name, row in TABLE.items() if not row.only_warns])
 def test_a_limit_that_leaves_no_work_is_refused(tmp_path: Path, playbook: str) -> None:
     row = TABLE[playbook]
@@ -219,6 +221,7 @@ def test_a_limit_that_leaves_no_work_is_refused(tmp_path: Path, playbook: str) -
     assert outcome.suggestion == (["--limit", row.suggestion] if row.suggestion else [])
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.parametrize("suggestion", sorted({row.suggestion for row in TABLE.values() if row.suggestion}))
 def test_every_play_has_a_host_under_the_suggested_limit(tmp_path: Path, suggestion: str) -> None:
     (tmp_path / "hosts.ini").write_text(UNREACHABLE)
@@ -228,6 +231,7 @@ def test_every_play_has_a_host_under_the_suggested_limit(tmp_path: Path, suggest
     assert "hosts (0)" not in outcome.text
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("limit", ["mail", "!mail1", "@limit.txt"])
 def test_the_suggested_limit_places_the_hold(fleet: Path, limit: str) -> None:
     (fleet / "limit.txt").write_text("mail\n!localhost\n")
@@ -273,6 +277,7 @@ def test_compromise_succeeds_only_when_all_hosts_were_searched(fleet: Path) -> N
     run(fleet, "compromise", *arguments).assert_done("This report is in")
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.parametrize(
     ("playbook", "limit", "evidence"),
     [
@@ -295,6 +300,7 @@ def test_without_an_inventory_only_localhost_is_accepted(fleet: Path) -> None:
     run(fleet, "verify_log", *arguments, "--limit", "@limit.txt").assert_done("The log verifies")
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.parametrize(
     ("playbook", "variable", "cause"),
     [

@@ -54,6 +54,7 @@ def placed(folder: Path, server: ScriptedServer) -> ScheduledJob:
     return ScheduledJob(folder, BAO_ADDR=server.url, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.parametrize("number", range(1, 8))
 def test_killed_anywhere_it_has_an_id_that_works(tmp_path: Path, number: int) -> None:
     """At each of the six answers of the server, and at none."""

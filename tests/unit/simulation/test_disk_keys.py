@@ -114,6 +114,7 @@ def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
     assert VaultContents(world.vault_path).objects == objects
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize("key_names", [("backup",), ("api",), ()])
@@ -143,6 +144,7 @@ def convert_key(server):
     cryptsetup("luksConvertKey", *FAST, "--key-slot=1", "--key-file=-", server.image, stdin=server.read_key())
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("invalidate", "problem", "slot_count"),
@@ -275,6 +277,7 @@ def test_a_forged_note_removes_no_passphrase(server):
     server.refuse("no token in the header confirms")
 
 
+@pytest.mark.full(except_first=4)
 @pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("options", "text"),

@@ -28,6 +28,7 @@ def read_key_id(item):
     return compute_key_id(openssl("pkey", "-in", item["key"], "-passin", f"pass:{services.PASSPHRASE}"))
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.system
 @pytest.mark.parametrize("origin", ["provision", "rotate", "rotation_dir"])
 @pytest.mark.parametrize("name", ["signing", "old-files"])
@@ -53,6 +54,7 @@ def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name, or
     assert read_key_id(item) != stolen_id
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["signing", "old-files", "shop"], ids=["signing", "decryption", "combined file"])
 def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
@@ -76,6 +78,7 @@ def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
     assert report_theft(world, stolen_id).succeeded
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["signing", "old-files"])
 def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation, name):
@@ -137,6 +140,7 @@ def test_a_stolen_key_without_an_archive_stays_until_it_is_expendable(simulation
     assert not old.exists()
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("name", ["www", "mail"])
 def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
@@ -160,6 +164,7 @@ def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
     assert read_key_id(second.items[name]) != stolen_id
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("has_rotation_dir", [False, True])
 @pytest.mark.parametrize("name", ["signing", "old-files"])

@@ -79,6 +79,7 @@ def test_an_audit_before_the_rotation_raises_no_alarm(simulation, items):
     assert isinstance(read_certified_key(items["mail"]), mlkem.MLKEM768PublicKey)
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("was_encrypted", [True, False])
 def test_a_request_describes_the_predecessor(simulation, was_encrypted):
     simulation.world.office.add_post_quantum_keys()

@@ -68,6 +68,7 @@ def list_keys(host):
     return sorted(path.stem for path in host.keys_dir.glob("*.key"))
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("old", ["host", "controller"])
 def test_only_the_other_keys_are_provisioned(simulation, host, old):
     for check_mode in (True, False):

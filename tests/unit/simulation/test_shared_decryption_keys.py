@@ -105,6 +105,7 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     run(simulation, "audit")
 
 
+@pytest.mark.full(except_first=2)
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("end", ["retired", "expired", "revoked", "removed", "readdressed"])
 def test_the_warning_of_separate_runs_ends(simulation, end):
@@ -143,6 +144,7 @@ def test_signing_keys_may_differ(simulation):
     assert WARNING not in run(simulation, "provision").screen
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("is_ca_on_controller", [True, False])
 def test_sharers_have_one_certificate_through_renewals(simulation, is_ca_on_controller):
@@ -195,6 +197,7 @@ def test_the_only_host_of_a_key_gets_a_new_certificate(simulation):
     assert read_certificate(host) != previous
 
 
+@pytest.mark.full(except_first=3)
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("flaw", ["expired", "revoked", "subject", "issuer", "signature", "damaged"])
 def test_an_unsuitable_certificate_is_not_taken(simulation, flaw):

@@ -161,6 +161,7 @@ def test_always_replaces_a_key_that_fits(host):
     assert len(ids) == 3
 
 
+@pytest.mark.full(except_first=20)
 @pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("regenerate", ["always", "never", "fail", "partial_idempotence", "full_idempotence"])
 @pytest.mark.parametrize("state", ["present", "absent"])

@@ -61,6 +61,7 @@ def search(tmp_path, **options):
     return discovering.look(tmp_path / "etc", passphrases=[PASSPHRASE], propose=True, contents=True, **options)
 
 
+@pytest.mark.full(except_first=4)
 @pytest.mark.parametrize("container", CONTAINERS)
 @pytest.mark.parametrize("form", ["seed-priv", "seed-only"])
 @pytest.mark.parametrize(("algorithm", "usage"), [("ml-dsa-87", "signature"), ("ml-kem-1024", "key_transport")])

@@ -95,6 +95,7 @@ def sign(signer: CertifiedKey, *options: str) -> bytes:
     return openssl("cms", "-sign", *identity, *options, stdin=CONTENT)
 
 
+@pytest.mark.full(except_first=6)
 @pytest.mark.parametrize("name", ["kem768", "kem1024"])
 @pytest.mark.parametrize("options", VARIANTS)
 def test_variants(keys: Keys, decryptors: dict, tmp_path: Path, name: str, options: str) -> None:
@@ -138,6 +139,7 @@ def test_unsupported_recipients(keys: Keys, decryptors: dict, written: str, repl
         messages.decrypt(message, [decryptors["kem768"]])
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("cipher", ["-aria256", "-sm4", "-aes-128-ofb", "-aes-128-cfb", "-aes-128-ecb"])
 def test_unsupported_ciphers(keys: Keys, decryptors: dict, cipher: str) -> None:
     with pytest.raises(DataUnsupported, match="unsupported cipher"):
