@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
 
 
@@ -26,6 +27,10 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())
     only_reads_vault = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        self._user_options = search_scope.drop_other_options(self._user_options)
+        return super()._validate_options()
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault only for ``volumes``: one from ``module_defaults`` may not exist yet."""

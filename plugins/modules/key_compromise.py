@@ -115,6 +115,11 @@ devices:
   returned: success
   type: dict
   version_added: 1.1.0
+volumes:
+  description: For each host in RV(devices), the option C(volumes) of M(keyops.lifecycle.private_key_info).
+  returned: success
+  type: dict
+  version_added: 1.2.0
 affected_hosts:
   description: The hosts in O(found) that have a stolen key, or on which a rotation has replaced one.
   returned: success

@@ -7,9 +7,43 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Collection, Mapping
+from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import SearchOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    NearKeyItem,
+    SearchOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
+
+
+def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the unvalidated options of private_key_info without those members of items that are for other modules.
+
+    A task can then pass ``keyops_keys`` and ``keyops_audit_tokens`` as they are. A misspelt member is still refused.
+    """
+    reduced = dict(options)
+    if "tokens" in options:
+        reduced["tokens"] = _drop_members(options["tokens"], {"probe"})
+    search = options.get("search")
+    if isinstance(search, Mapping) and "near_keys" in search:
+        unused = key_schema.OPTIONS.keys() - NearKeyItem.__annotations__.keys()
+        reduced["search"] = {**search, "near_keys": _drop_members(search["near_keys"], unused)}
+    return reduced
+
+
+def _drop_members(items: object, names: Collection[str]) -> object:
+    """Remove these members from each item. Anything but a list of dictionaries is left for the validation."""
+    if not isinstance(items, (list, tuple)):
+        return items
+    reduced = []
+    for item in items:
+        if isinstance(item, Mapping):
+            reduced.append({name: value for name, value in item.items() if name not in names})
+        else:
+            reduced.append(item)
+    return reduced
 
 
 def resolve(search: SearchOptions) -> SearchOptions:

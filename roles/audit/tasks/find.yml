@@ -6,15 +6,10 @@
 - name: Search the host
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
-    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_near_keys}) }}"
-    tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
-    volumes: "{{ {'devices': __keyops_devices, 'declared_as': 'keyops_disks'} if __keyops_devices else omit }}"
+    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': keyops_keys}) }}"
+    tokens: "{{ keyops_audit_tokens }}"
+    volumes: "{{ hostvars.localhost.__keyops_compromise.volumes[inventory_hostname] | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  vars:
-    __keyops_devices: "{{ hostvars.localhost.__keyops_compromise.devices[inventory_hostname] | default([]) }}"
-    # Unlike the option keys, this includes the items whose state is absent.
-    __keyops_near_keys: >-
-      {{ keyops_keys | map('dict2items') | map('selectattr', 'key', 'in', ['key', 'passphrase', 'rotation_dir']) | map('list') | map('items2dict') }}
   register: __keyops_searched
   ignore_unreachable: true
   failed_when: false  # the callers report a failed search for its host, and go on with the others

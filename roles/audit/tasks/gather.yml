@@ -7,7 +7,7 @@
   keyops.lifecycle.private_key_info:
     keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
     search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
-    tokens: "{{ keyops_audit_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'probe') | map('list') | map('items2dict') }}"
+    tokens: "{{ keyops_audit_tokens }}"
     volumes:
       declared_as: keyops_disks
       crypttab: "{{ keyops_audit_crypttab or omit }}"
