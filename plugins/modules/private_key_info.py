@@ -79,7 +79,7 @@ options:
   search:
     description:
       - Discovers private keys, certificates and CSRs in directories, by content rather than by file name. Also reports
-        the entries of C(authorized_keys) files.
+        the entries of C(authorized_keys) files, and the successors and predecessors of the O(keys) on tokens.
       - Private keys are found in PEM (several in a file, and inside other text such as configuration files), DER,
         PKCS#12, OpenSSH's and PuTTY's formats and Java keystores (JKS), encrypted ones too. Certificates are found in
         PEM, DER, PKCS#7, PKCS#12 and Java keystores.
@@ -152,6 +152,7 @@ options:
           - Keys whose successors, predecessors and copies must be found. Their directories are added to
             O(search.paths), and their passphrases to O(search.passphrases).
           - These directories need not exist, so with this option O(search.missing_paths=fail) acts like V(tell).
+          - You can pass C(keyops_keys). The other options of its items are ignored.
         type: list
         elements: dict
         version_added: 1.2.0
@@ -183,6 +184,7 @@ options:
   tokens:
     description:
       - PKCS#11 tokens on which all private keys are discovered. Certificates on a token are evidence for all keys.
+      - You can pass the C(tokens) of M(keyops.lifecycle.hsm_info), whose C(probe) is ignored.
       - Requires python-pkcs11 on the host.
     type: list
     elements: dict

@@ -122,22 +122,6 @@ def _select_directories(options: protocol.SearchOptions) -> tuple[list[str], lis
     return directories, messages
 
 
-def build_found_item(key: str) -> protocol.KeyItem:
-    """Return an item like those of the option ``keys``, with default options, for a path or URI that a search found."""
-    return protocol.KeyItem(
-        key=key,
-        passphrase=None,
-        format=None,
-        pin=None,
-        usage=None,
-        certificate=None,
-        certificates=[],
-        chain=None,
-        fullchain=None,
-        rotation_dir=None,
-    )
-
-
 def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
     """Return the certificates, CSRs, authorized_keys entries, public keys and statistics of a search, if one ran."""
     if searched is None:

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.kept_keys import KeptKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import KeptKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (

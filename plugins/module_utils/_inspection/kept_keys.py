@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recognize the successors and predecessors of the named keys among the keys that a search found.
+"""Recognize the successors and predecessors of the named keys among a host's other keys.
 
 A name alone proves nothing. A successor has the usage mark with which it was generated. A predecessor is named after
 its own key ID, and this host has recorded that a rotation replaced it (_rotation/replaced_keys.py).
@@ -11,11 +11,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import LocatedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import KeptKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
@@ -30,19 +29,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_predecessor_name,
     build_successor_name,
 )
-
-if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.inspected_tokens import TokenInspection
-
-
-@dataclass(frozen=True)
-class KeptKey:
-    """A successor or predecessor (``kind``) at ``location``, and the ``item`` of the key to which it belongs."""
-
-    location: str
-    kind: str
-    facts: KeyFacts
-    item: KeyItem = field(repr=False)
 
 
 def find_in_files(
@@ -79,42 +65,31 @@ def find_in_files(
             continue
 
         if path in items_by_staged_path:
-            kind = SUCCESSOR if facts.bound_usage else None
+            kind = classify_successor(facts)
         else:
-            kind = _classify(path, base_path, facts, reference.parse_path_and_name(item["key"])[0], state_dir, problems)
+            kind = classify(path, base_path, facts, reference.parse_path_and_name(item["key"])[0], state_dir, problems)
         if kind:
             yield KeptKey(path, kind, facts, item)
 
 
-def find_on_tokens(tokens: TokenInspection, state_dir: str, problems: list[str]) -> Iterator[KeptKey]:
-    """Yield the successors and predecessors of the named keys on tokens, which have their suffixes in their labels."""
-    items_by_label = {}
-    for key in tokens.named_keys:
-        if key.token and key.private_key:
-            items_by_label[key.token, key.private_key.label] = key.item
-
-    for key in tokens.other_keys:
-        if not (key.token and key.private_key and key.facts):
-            continue
-        label = key.private_key.label
-        base_label = label.rpartition(".")[0]
-        item = items_by_label.get((key.token, base_label))
-        if item is None:
-            continue
-        kind = _classify(label, base_label, key.facts, item["key"], state_dir, problems)
-        if kind:
-            yield KeptKey(key.item["key"], kind, key.facts, item)
-
-
-def _classify(
+def classify(
     name: str, base_name: str, facts: KeyFacts, location: str, state_dir: str, problems: list[str]
 ) -> str | None:
     """Return whether the key with this path or label is a successor or predecessor of the key at ``location``."""
     if name == build_successor_name(base_name):
-        return SUCCESSOR if facts.bound_usage else None
-    if name != build_predecessor_name(base_name, facts.key_id):
-        return None
+        return classify_successor(facts)
+    if name == build_predecessor_name(base_name, facts.key_id):
+        return classify_predecessor(facts, location, state_dir, problems)
+    return None
 
+
+def classify_successor(facts: KeyFacts) -> str | None:
+    """Return SUCCESSOR if a rotation may have generated the key at a successor's location."""
+    return SUCCESSOR if facts.bound_usage else None
+
+
+def classify_predecessor(facts: KeyFacts, location: str, state_dir: str, problems: list[str]) -> str | None:
+    """Return PREDECESSOR if this host has recorded that a rotation replaced the key at ``location``."""
     try:
         replaced_key_ids = replaced_keys.read(state_dir, location)
     except (FileError, StateError) as error:

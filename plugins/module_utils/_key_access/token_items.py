@@ -1,13 +1,17 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Parse the items of the option ``tokens``, which several modules share."""
+"""Parse the items of the option ``tokens``, which several modules share, and lock their libraries."""
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator, Sequence
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
@@ -51,3 +55,29 @@ def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     if pin is not None and not any(getattr(parsed, part) for part in TOKEN_PARTS):
         raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")
     return parsed, pin
+
+
+@contextlib.contextmanager
+def lock_for_logins(logins: Sequence[tuple[str, str | None]], state_dir: str, check_mode: bool) -> Iterator[None]:
+    """Lock the PKCS#11 libraries of the tokens that the task logs in to, against concurrent tasks on this host.
+
+    The locks are files in this collection's state directory.
+
+    Check mode does not create the state directory, so it takes the locks only if an earlier run has created it.
+
+    Args:
+        logins: The URIs and PINs from the options. A token without a PIN needs no lock. An invalid URI is skipped
+            here, and reported when its item is read.
+
+    Raises:
+        FileError: The state directory cannot be used.
+    """
+    paths: set[str] = set()
+    for text, pin in logins:
+        with contextlib.suppress(KeyopsError):
+            token_uri = uri.parse(text)
+            if token_uri.module_path and (pin or token_uri.pin_file):
+                paths.add(token_uri.module_path)
+
+    with libraries.locked(choose_lock_directory(state_dir, check_mode), paths):
+        yield

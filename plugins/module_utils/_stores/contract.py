@@ -8,12 +8,15 @@ can, and an operation that it lacks fails with one error. Other differences are 
 
 | operation                 | protocol        | lifecycle                                       |
 |---------------------------|-----------------|-------------------------------------------------|
-| inspect, generate, remove | GeneratingStore | _generation/, with _key_access/key_removal.py   |
+| generate, remove          | GeneratingStore | _generation/, with _key_access/key_removal.py   |
 | prove                     | ProvingStore    | _certification/                                 |
 | seal                      | SealingStore    | _archiving/                                     |
 | install                   | InstallingStore | _key_recovery/                                  |
 | activate                  | RotatingStore   | _rotation/key_switch.py                         |
 | restore                   | RestoringStore  | _rotation/key_restore.py                        |
+| inspect                   | InspectingStore | _inspection/                                    |
+
+A store without InspectingStore is inspected through RotatingStore (_inspection/rotating_stores.py).
 
 Every store keeps these promises, which tests/unit/stores/ checks with a kill after each durable step:
 

@@ -33,6 +33,11 @@ def build_predecessor_name(name: str, key_id: str) -> str:
     return f"{name}.{key_id[:16]}"
 
 
+def remove_rotation_suffix(name: str) -> str:
+    """Return a path or label without the suffix of a successor or predecessor, if it has one."""
+    return _ROTATION_SUFFIX.sub("", name)
+
+
 def build_rotation_base(path: str, rotation_dir: str | None) -> str:
     """Return the path to which a rotation appends its suffixes for this file."""
     path = os.path.normpath(path)
@@ -72,6 +77,10 @@ class StoreKind:
     def can_rename(self, text: str) -> bool:
         """Return whether a location selects its key by name, so that it can select the key's successor later."""
         return True
+
+    def with_access_of(self, text: str, other: str) -> str:
+        """Return the location with what another one in the same store states about how to unlock it."""
+        return text
 
     def locate_key(self, text: str, key_id: str) -> str:
         """Return the location at which the key with this ID is expected, once it has been found at ``text``."""
@@ -144,6 +153,10 @@ class _Tokens(StoreKind):
 
     def can_rename(self, text: str) -> bool:
         return "id=" not in text.partition("?")[0]
+
+    def with_access_of(self, text: str, other: str) -> str:
+        _path, separator, query = other.partition("?")
+        return text.partition("?")[0] + separator + query
 
     def with_name(self, text: str, name: str) -> str:
         # Not at the top: key files need no token code.
@@ -230,8 +243,9 @@ class KeyLocation:
     @property
     def without_rotation_suffix(self) -> str:
         """The location without the suffix of a successor or predecessor, if it has one."""
-        name, count = _ROTATION_SUFFIX.subn("", self.kind.get_name(self.text))
-        return self.kind.with_name(self.text, name) if count else self.text
+        name = self.kind.get_name(self.text)
+        base_name = remove_rotation_suffix(name)
+        return self.text if base_name == name else self.kind.with_name(self.text, base_name)
 
     @property
     def with_lower_case_scheme(self) -> str:

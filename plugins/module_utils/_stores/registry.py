@@ -30,11 +30,11 @@ def unregister(kind: StoreKind) -> None:
     KINDS.remove(kind)
 
 
-def open_store(kind: StoreKind, context: StoreContext, protocol: type, operation: str) -> Any:
+def open_store(kind: StoreKind, context: StoreContext, protocol: type | tuple[type, ...], operation: str) -> Any:
     """Open a registered store for one operation.
 
     Args:
-        protocol: The runtime-checkable protocol that the operation needs.
+        protocol: The runtime-checkable protocol that the operation needs, or several of which it needs one.
         operation: What happens to a key, as in "cannot be archived".
 
     Raises:

@@ -12,19 +12,19 @@ any of them sees that the token has counted it.
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import TOKEN_PARTS, read_token
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import (
+    TOKEN_PARTS,
+    lock_for_logins,
+    read_token,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, session, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -45,36 +45,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         requested.append((item, token_uri, pin))
 
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
-    with locked_for_logins(logins, task):
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    with lock_for_logins(logins, state_dir, task.check_mode):
         rows = [_inspect_item(item, token_uri, pin) for item, token_uri, pin in requested]
     return FlowResult(False, rows)
-
-
-@contextlib.contextmanager
-def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
-    """Lock the PKCS#11 libraries of the tokens that the task logs in to, against concurrent tasks on this host.
-
-    The locks are files in this collection's state directory.
-
-    Check mode does not create the state directory, so it takes the locks only if an earlier run has created it.
-
-    Args:
-        logins: The URIs and PINs from the options. A token without a PIN needs no lock. An invalid URI is skipped
-            here, and reported when its item is read.
-
-    Raises:
-        FileError: The state directory cannot be used.
-    """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    paths: set[str] = set()
-    for text, pin in logins:
-        with contextlib.suppress(KeyopsError):
-            token_uri = uri.parse(text)
-            if token_uri.module_path and (pin or token_uri.pin_file):
-                paths.add(token_uri.module_path)
-
-    with libraries.locked(choose_lock_directory(state_dir, task.check_mode), paths):
-        yield
 
 
 def _inspect_item(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     agent_findings,
     archive_findings,
@@ -241,6 +242,7 @@ def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: Observ
             yield Finding(KEY_BANNED, key.host, key.location, key_id, "anyone who has a copy can use it")
         elif (
             key.declared
+            and key.kept_as != PREDECESSOR
             and vault.replacements
             and not key_notes.is_kept_for_decryption(key.location, key_id)
             and key_notes.build_replacement_path(key_id, key.host) in vault.replacements

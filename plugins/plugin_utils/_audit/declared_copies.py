@@ -13,9 +13,11 @@ from collections.abc import Collection, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 def are_deliberate(
@@ -32,6 +34,9 @@ def are_deliberate(
 
 def _is_declared(copy: ObservedKey) -> bool:
     """Return whether an item asks for this key, or has it as its successor or predecessor."""
+    # Every host of a shared token sees a predecessor, but only the one that has replaced it has a record.
+    if token_users.can_be_shared(copy.path) and key_notes.is_kept_for_decryption(copy.path, str(copy.key_id)):
+        return copy.declared.get("state") != "absent"
     return bool(copy.declared) and copy.declared.get("state") != "absent" and copy.kept_as != protocol.EXPORT
 
 

@@ -86,6 +86,8 @@ def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[
     base = KeyLocation.parse(location).without_rotation_suffix
     if base == location:
         return {}
+    if KeyLocation.parse(base).file is None:  # no other token or library may get an item's PIN
+        return items.get(base, {})
     return items.get(base) or _find_by_base_path(base, items.values())
 
 

@@ -27,12 +27,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple, cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmUnavailable,
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
@@ -207,7 +209,10 @@ def _select_shared_options(item: DeclaredKey, key: ObservedKey) -> DeclaredKey:
     The item's usage and owner may have changed since that key was generated, so they never contradict it.
     """
     names = ["key", "mode", "archive"]
-    if key.usage is None and key.receipt is None:
+    # Key attributes do not distinguish the signing usages, so the host reports each of them as signature.
+    has_attributes = KeyLocation.parse(key.path).capabilities.enforces_key_attributes
+    is_any_signing_key = has_attributes and key.usage == "signature" and str(item.get("usage")) in SIGNING
+    if is_any_signing_key or (key.usage is None and key.receipt is None):
         names.append("usage")
     if str(item.get("owner")) == key.owner:
         names.append("owner")

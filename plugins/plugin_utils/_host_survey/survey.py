@@ -181,11 +181,14 @@ class ObservedKey:
         return selects_part or self.part is not None or self.is_embedded or self.container in IN_CONFIGURATION
 
     def is_named_after(self, path: str) -> bool:
-        """Return whether this key has the name of a successor or predecessor of the key file at ``path``.
+        """Return whether this key has the name of a successor or predecessor of the key at ``path``.
 
         Unlike ``belongs_to``, this also recognizes an unreadable key, and one in any directory, but proves nothing.
         """
         key_id = self.key_id or ""
+        location = KeyLocation.parse(path)
+        if location.file is None:
+            return self.path in (location.locate_successor(), location.locate_predecessor(key_id))
         name = os.path.basename(path)
         if self.path.endswith((build_successor_name(name), build_predecessor_name(name, key_id))):
             return True

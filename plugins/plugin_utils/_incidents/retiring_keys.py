@@ -16,12 +16,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, PREDECESSOR, TSS2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     AbsentKey,
@@ -33,7 +32,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     reject_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -57,6 +55,11 @@ class KeyToRemove:
         is_predecessor = self.key.key_id is not None and self.key.key_id[:16] in self.key.path
         return is_predecessor and self.declared.path in kept and not self.is_waived
 
+    def may_be_another_hosts(self, shared: Collection[str], host_key_ids: Collection[str]) -> bool:
+        """Return whether another host may have left this successor or predecessor of one of the ``shared`` keys."""
+        is_own = self.key.is_named or self.key.kept_as == PREDECESSOR or self.key.key_id in host_key_ids
+        return self.declared.path in shared and not is_own
+
     def build_row(self) -> Row:
         """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.
 
@@ -65,6 +68,8 @@ class KeyToRemove:
         location = self.key.path
         if self.key.key_id and self.key.container == AGE:  # the released result names an identity, not its file
             location = age_locations.locate(location, self.key.key_id)
+        elif self.key.belongs_to == self.declared.path:
+            location = KeyLocation.parse(location).kind.with_access_of(location, self.declared.path)
         old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
@@ -119,6 +124,8 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
             # Unlike the search, private_key tries only the passphrase of the key's item.
             if location.encrypted and not origin.is_named:
                 selection.obstacles.append(_explain_missing_passphrase(location.path))
+            if _has_name_of_key_in_use(location):
+                selection.obstacles.append(_explain_interrupted_switch(origin.path))
         elif isinstance(location, UnreadableKey):
             if _find_origin(location, declared_keys, host_key_ids) is None:
                 selection.staying.append(location.path)
@@ -146,7 +153,9 @@ def _find_origin(
     if not _can_remove_alone(key):
         return None
     for candidate in declared_keys:
-        if key.is_named_after(candidate.path):
+        # In the released result, a key on a searched token has another form of URI than its item.
+        is_recorded = not key.is_in_file and candidate.path == key.belongs_to
+        if is_recorded or key.is_named_after(candidate.path):
             return candidate
 
     # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
@@ -155,7 +164,23 @@ def _find_origin(
     for candidate in declared_keys:
         if candidate.key_id == key.key_id or candidate.path == key.belongs_to:
             return candidate
-    return key
+    if not KeyLocation.parse(key.path).needs_pin:
+        return key
+    # Only an item has the PIN. It still does if its own key is missing.
+    return ObservedKey(key.host, key.belongs_to, path=key.belongs_to, is_named=True) if key.belongs_to else None
+
+
+def _has_name_of_key_in_use(key: ObservedKey) -> bool:
+    """Return whether an interrupted switch has left a predecessor that private_key cannot tell from its successor."""
+    if key.is_in_file or key.belongs_to is None:
+        return False
+    kind = KeyLocation.parse(key.path).kind
+    return kind.get_name(key.path) == kind.get_name(key.belongs_to)
+
+
+def _explain_interrupted_switch(path: str) -> str:
+    finish = offer("Finish that with the playbook rotate", "run", playbook="rotate")
+    return f"{path}: its rotation was interrupted while two keys had this name. {finish}, and run this again"
 
 
 def _can_remove_alone(key: ObservedKey) -> bool:
@@ -169,6 +194,9 @@ def _explain_unreadable(key: UnreadableKey) -> str:
     """Return why an unreadable key prevents the retirement, with the remedy."""
     if key.needs_library:
         return key.problem
+    if host_keys.needs_pin(key.path) and not key.is_named:
+        remedy = offer("Repair it with the token's own tools, or give it another label and keep it", "investigate")
+        return f"{key.problem}. {remedy}: it may be the only copy"
     if host_keys.needs_pin(key.path):
         return f"{key.problem}. {host_keys.explain_access(key.path)}"
     if key.is_unsupported:
@@ -182,42 +210,6 @@ def _explain_missing_passphrase(path: str) -> str:
 
 def _offer_moving(path: str) -> str:
     return f"{offer('move the file away, and keep it', 'move_file', path=path)}: it may be the only copy"
-
-
-def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]) -> list[KeyToRemove]:
-    """Return the old keys that key rotations have left on the host's tokens, which a file search does not find.
-
-    They are taken from the vault's rotation records, for the token keys in ``selected`` (the keys already chosen for
-    removal). Nothing is known about their usage, so only the module private_key checks that removing them is safe.
-    """
-    token_keys = {}
-    for item in selected:
-        if item.key.is_named and not item.key.is_in_file:
-            token_keys[item.key.path] = item
-    if not token_keys:
-        return []
-
-    rotations = [note for note in key_notes.read_replacements(vault, (), host) if note["key"] in token_keys]
-    key_ids = {rotation["key_id"] for rotation in rotations}
-
-    # A rotation destroys a signing key. An archived key that the vault no longer expects on the host was removed.
-    archived = {key_id for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
-    destroyed = signing_register.find_registered(vault, key_ids)
-    removed = archived - set(location_notes.find_expected(vault, host).values())
-    already_selected = {item.key.key_id or "" for item in selected}
-    skipped = destroyed | removed | already_selected
-
-    old_keys = []
-    for rotation in rotations:
-        key_id = rotation["key_id"]
-        if key_id in skipped:
-            continue
-        location = rotation["key"]
-        current = token_keys[location]
-        path = KeyLocation.parse(location).locate_predecessor(key_id)
-        old_key = ObservedKey(host, path, key_id, path=path)
-        old_keys.append(KeyToRemove(old_key, current.declared, current.is_waived))
-    return old_keys
 
 
 def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:

@@ -157,12 +157,13 @@ def _plan_host(
     params = task.params
     proven = host_keys.list_proven(task.vault, survey, host)
     selection = retiring_keys.select(search, proven, params["expendable"])
-    keys_to_remove = selection.to_remove + retiring_keys.list_old_token_keys(task.vault, host, selection.to_remove)
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
-    keys_to_remove = [item for item in keys_to_remove if not item.is_kept_predecessor(kept)]
-    present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
+    keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
     shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations)
+    selection.staying += [item.key.path for item in keys_to_remove if item.may_be_another_hosts(shared, proven)]
+    keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
+    present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     keys_to_remove = [item for item in keys_to_remove if item.key.path not in shared]
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
     if params["found"] is not None:

@@ -253,13 +253,16 @@ def _inspect_host(
 def _build_item(location: str, items_by_location: Mapping[str, protocol.KeyItem]) -> protocol.KeyItem:
     """Return the item with which the host inspects a location.
 
-    A successor or predecessor gets its key's passphrase. It gets no PIN, because only the vault may have named its URI.
+    A successor or predecessor gets its key's passphrase or PIN. Its URI differs from the item's only in the label, so a
+    URI that only the vault has named cannot send the PIN to another token or library.
     """
     normalized = location_notes.normalize(location)
     if normalized in items_by_location:
         return {**items_by_location[normalized], "key": location}
     inherited = derived_items.find_recovery_options(normalized, items_by_location)
-    return protocol.KeyItem(key=location, passphrase=inherited.get("passphrase"), pin=None, key_owner=None)
+    return protocol.KeyItem(
+        key=location, passphrase=inherited.get("passphrase"), pin=inherited.get("pin"), key_owner=None
+    )
 
 
 def _expand_identity_files(locations: Iterable[str], expected: Mapping[str, str]) -> list[str]:

@@ -22,6 +22,7 @@ from stores import toy_store
 from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import contract
 
 CASES = [
@@ -200,6 +201,7 @@ def test_the_lifecycle(tmp_path: Path, monkeypatch, people, kind, usage, stride)
 
 def test_one_class_can_implement_every_protocol():
     protocols = [kind for kind in contract.ReversibleKeyStore.__mro__ if kind.__module__.endswith(".store")]
+    protocols.append(InspectingStore)
     methods = [name for protocol in protocols for name in vars(protocol) if not name.startswith("_")]
-    assert len(protocols) == 6
+    assert len(protocols) == 7
     assert sorted(methods) == sorted(set(methods))

@@ -86,6 +86,15 @@ def test_an_old_decryption_key_is_kept_until_it_is_declared_expendable(bench: Be
     assert read_key_ids(bench) == key_ids
 
 
+def test_a_missing_key_is_absent_and_only_a_search_reports_a_successor(bench: Bench) -> None:
+    bench.succeed("private_key", keys=[{"key": f"{KEY}.next", "usage": "signature"}])
+    (row,) = bench.succeed("private_key_info", keys=[{"key": KEY}])["results"]
+    assert (row["exists"], row["error"]) == (False, None)
+
+    _missing, successor = bench.succeed("private_key_info", keys=[{"key": KEY}], search={"paths": []})["results"]
+    assert {successor["key"]: successor["key_id"]} == read_key_ids(bench)
+
+
 def test_an_unarchived_decryption_key_is_not_removed(bench: Bench) -> None:
     item = {"key": KEY, "usage": "key_agreement", "algorithm": "ec-p256"}
     bench.succeed("private_key", keys=[item])

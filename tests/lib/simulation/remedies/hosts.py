@@ -176,7 +176,17 @@ def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         has_other_copy = [copy.key for copy in simulation.state.copies].count(key) > 1
         is_kept = has_other_copy or can_recover(simulation, key.key_id)
         require(is_kept, "7: harmful remedy", f"it removes the only copy of {key.name}: {remedy['text']}")
-    Path(remedy["path"]).unlink(missing_ok=True)
+    delete_copy(simulation, remedy["path"])
+
+
+def delete_copy(simulation: Simulation, location: str) -> None:
+    """Delete a file, or a key on a token."""
+    if not locations.is_on_token(location):
+        Path(location).unlink(missing_ok=True)
+        return
+    for copy in simulation.state.copies:
+        if copy.path == location:
+            copy.host.delete_key(location)
 
 
 @action

@@ -7,11 +7,11 @@
 from __future__ import annotations
 
 import datetime
-from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from simulation.player.runs import Run
+from simulation.remedies.hosts import delete_copy
 from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Simulation
 
@@ -79,7 +79,7 @@ def decrypt_data(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     key = simulation.state.find_key(remedy["path"])
     if key and has_seen(simulation, f"copy {remedy['path']}"):
         key.is_loss_accepted = True
-        Path(remedy["path"]).unlink(missing_ok=True)
+        delete_copy(simulation, remedy["path"])
 
 
 @action

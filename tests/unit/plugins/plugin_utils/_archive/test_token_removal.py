@@ -144,6 +144,25 @@ def test_retirement_leaves_the_key_and_says_so(first, options):
 
 
 @pytest.mark.system
+def test_another_hosts_predecessor_and_successor_are_no_copies_and_are_not_retired(first):
+    item = first.declare("www")
+    old_id = first.provision()["generated"]["results"][0]["key_id"]
+    first.rotate(old_id)
+    second = join(first)
+    second.provision()
+    gathered = {"mail1": first.search(), "mail2": second.search()}
+    declared = dict.fromkeys(gathered, first.keys)
+    findings = first.firm.controller.run("fleet_audit", gathered=gathered, declared=declared)["audit"]["findings"]
+    assert [finding for finding in findings if finding["place"].startswith("pkcs11:")] == []
+
+    successor = {**item, "key": item["key"].replace("object=www", "object=www.next")}
+    next_id = first.host.run("private_key", keys=key_options([successor], "private_key"))["results"][0]["key_id"]
+    second.keys[0]["destroy_unarchived"] = True
+    assert "object=www.next" in " ".join(second.retire()["lines"])
+    assert first.has(old_id) and first.has(next_id)
+
+
+@pytest.mark.system
 def test_retirement_of_the_last_user_destroys_the_key(first):
     second, key_id = share(first)
     first.retire()

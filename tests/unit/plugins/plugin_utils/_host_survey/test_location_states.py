@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import location_findings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading, search_scope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     AbsentKey,
@@ -86,7 +87,33 @@ def test_a_predecessor_on_a_token_is_removed_with_the_options_of_its_key():
 
     _current, old = retiring_keys.select(host, {old_id}, ()).to_remove
     assert (old.key.path, old.declared.path) == (old_key, ON_TOKEN)
-    assert retiring_keys.select(host, (), ()).staying == [old_key]
+    assert retiring_keys.select(host, (), ()).staying == []
+
+
+def test_a_key_for_which_no_item_has_a_pin_stays_on_its_token():
+    other = "pkcs11:token=other;object=www.next?module-path=/lib/p11.so"
+    host = survey(build_row(ON_TOKEN), build_row(other, found=True, key_id="b" * 64))
+    assert retiring_keys.select(host, {"b" * 64}, ()).staying == [other]
+
+
+def test_an_unreadable_successor_on_a_token_prevents_a_retirement():
+    successor = build_row(ON_TOKEN.replace("www", "www.next"), found=True, key_id=None, error=ERROR)
+    (obstacle,) = retiring_keys.select(survey(build_row(ON_TOKEN), successor), (), ()).obstacles
+    assert "give it another label" in obstacle
+
+
+@pytest.mark.parametrize("library", ["/lib/p11.so", "/tmp/lib_p11.so", "/tmp/p11.so"])
+def test_only_a_location_in_the_same_library_inherits_a_pin(library):
+    items = {ON_TOKEN: {"key": ON_TOKEN, "pin": "123456"}}
+    options = derived_items.find_recovery_options(f"pkcs11:token=ops;object=www.next?module-path={library}", items)
+    assert ("pin" in options) == (library == "/lib/p11.so")
+
+
+def test_only_the_members_of_other_modules_are_dropped():
+    near_key = {"key": "/etc/www.key", "rotation_dir": "/var/old", "pasphrase": "misspelt"}
+    token = {"uri": "pkcs11:token=ops", "pinn": "misspelt"}
+    options = {"search": {"near_keys": [{**near_key, "state": "absent"}, 5]}, "tokens": [{**token, "probe": True}]}
+    assert search_scope.drop_other_options(options) == {"search": {"near_keys": [near_key, 5]}, "tokens": [token]}
 
 
 def test_the_search_covers_the_directories_and_passphrases_of_the_keys():

@@ -261,14 +261,14 @@ def test_check_mode_changes_nothing(site):
     assert site.firm.path.read_bytes() == vault
 
 
-def test_a_predecessor_on_a_token_is_removed_or_reported(site):
+def test_a_predecessor_on_a_token_is_removed(site):
     site.use_token()
     site.declare()
     key_id = site.generate()
     site.archive()
     site.rotate(key_id)
-    result = site.retire()
-    assert not site.has(key_id) or key_id[:16] in " ".join(result["lines"])
+    site.retire()
+    assert not site.has(key_id)
 
 
 def _create_other_vault(site: Site) -> dict:

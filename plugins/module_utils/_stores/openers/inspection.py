@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Open the stores whose keys private_key_info inspects. A store is imported only if the task needs it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem, TokenItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    AGE,
+    FILE,
+    TOKEN,
+    KeyLocation,
+    StoreKind,
+)
+
+
+def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[StoreKind, list[KeyItem]]:
+    """Return the items of each store to inspect. The option ``tokens`` has its store inspected even without any."""
+    groups = group_by_kind(items, lambda item: KeyLocation.of_item(item).kind)
+    return {TOKEN: [], **groups} if tokens else groups
+
+
+def open_store(kind: StoreKind, context: StoreContext, tokens: Sequence[TokenItem]) -> InspectingStore:
+    """Return the store of this kind; raise KeyReferenceError if its keys cannot be inspected."""
+    if kind is FILE:
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.inspection import FileInspection
+
+        return FileInspection()
+    if kind is TOKEN:
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.inspection import TokenInspection
+
+        return TokenInspection(context, tokens)
+    if kind is AGE:
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.inspection import AgeInspection
+
+        return AgeInspection()
+    return _open_registered_store(kind, context)
+
+
+def _open_registered_store(kind: StoreKind, context: StoreContext) -> InspectingStore:
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.rotating_stores import (
+        RotatingStoreInspection,
+    )
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore
+
+    store = registry.open_store(kind, context, (InspectingStore, RotatingStore), "inspected")
+    if isinstance(store, InspectingStore):
+        return store
+    return RotatingStoreInspection(store, context.state_dir)
