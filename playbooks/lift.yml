@@ -48,8 +48,8 @@
         reason: "{{ keyops_reason }}"
         agent: "{{ keyops_agent }}"
         signing_key: "{{ __keyops_own_signing_key }}"
-        signing_key_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
-        signing_key_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+        signing_key_passphrase: "{{ __keyops_signing_passphrase }}"
+        signing_key_pin: "{{ __keyops_signing_pin }}"
       check_mode: true
       register: __keyops_preview
       changed_when: false

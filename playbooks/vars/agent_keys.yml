@@ -16,7 +16,7 @@ __keyops_own_encryption_key: >-
 __keyops_own_signing_key: >-
   {{ keyops_agent_signing_key | default(__keyops_enrolled.keyops_agent_signing_key | default(__keyops_agent_dir ~ '/signing.key')) }}
 __keyops_own_post_quantum_key: "{{ keyops_agent_post_quantum_key | default(__keyops_enrolled.keyops_agent_post_quantum_key | default('')) }}"
-# Keys in files have a passphrase, and keys on a smart card have a PIN.
+# The modules' released options take a passphrase only for a key in a file, and a PIN only for one on a smart card.
 __keyops_on_card: "(?i)pkcs11:"
 __keyops_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
 __keyops_in_file: "{{ keyops_agent_passphrase | default(omit, true) }}"
@@ -26,6 +26,12 @@ __keyops_wrapping: >-
   {{ keyops_agent_wrapping_key
      | default(__keyops_enrolled.keyops_agent_wrapping_key
                | default((__keyops_agent_dir ~ '/wrapping.key') if (__keyops_agent_dir ~ '/wrapping.key') is file else '')) }}
+__keyops_encryption_passphrase: "{{ omit if __keyops_own_encryption_key is match(__keyops_on_card) else __keyops_in_file }}"
+__keyops_encryption_pin: "{{ __keyops_in_card if __keyops_own_encryption_key is match(__keyops_wants_pin) else omit }}"
+__keyops_signing_passphrase: "{{ omit if __keyops_own_signing_key is match(__keyops_on_card) else __keyops_in_file }}"
+__keyops_signing_pin: "{{ __keyops_in_card if __keyops_own_signing_key is match(__keyops_wants_pin) else omit }}"
+__keyops_wrapping_passphrase: "{{ __keyops_in_file if __keyops_wrapping and __keyops_wrapping is not match(__keyops_on_card) else omit }}"
+__keyops_wrapping_pin: "{{ __keyops_in_card if __keyops_wrapping is match(__keyops_wants_pin) else omit }}"
 # The message after each step that signs a statement for other people.
 __keyops_next_step: >-
   {{ (' If ' ~ keyops_vault.path ~ ' is a copy of the vault, pass it to the next agent, and finally to the administrator for the playbook merge: '

@@ -5,8 +5,8 @@
 - name: Certify the keys that have no certificates
   keyops.lifecycle.agent_certificates:
     signing_key: "{{ keyops_agent_signing_key }}"
-    signing_key_passphrase: "{{ omit if keyops_agent_signing_key is match(keyops_agent_on_card) else keyops_agent_passphrase }}"
-    signing_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(__keyops_agent_wants_pin) else omit }}"
+    signing_key_passphrase: "{{ __keyops_agent_signing_passphrase }}"
+    signing_key_pin: "{{ __keyops_agent_signing_pin }}"
     signing_request: "{{ keyops_agent_dir }}/signing.csr"
     signing_certificate: "{{ keyops_agent_dir }}/signing.pem"
     encryption_request: "{{ keyops_agent_dir }}/encryption.csr"
@@ -28,8 +28,8 @@
     algorithm: "{{ keyops_agent_post_quantum_algorithm }}"
     certificate: "{{ keyops_agent_dir }}/post-quantum.pem"
     signing_key: "{{ keyops_agent_signing_key }}"
-    signing_key_passphrase: "{{ omit if keyops_agent_signing_key is match(keyops_agent_on_card) else keyops_agent_passphrase }}"
-    signing_key_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(__keyops_agent_wants_pin) else omit }}"
+    signing_key_passphrase: "{{ __keyops_agent_signing_passphrase }}"
+    signing_key_pin: "{{ __keyops_agent_signing_pin }}"
     signing_certificate: "{{ keyops_agent_dir }}/signing.pem"
     days: "{{ keyops_agent_days }}"
     required: false

@@ -21,6 +21,7 @@ __keyops_agent_keys: >-
   {{ __keyops_agent_purposes | selectattr('key') | keyops.lifecycle.agent_keys(keyops_agent, keyops_agent_dir,
      {'passphrase': keyops_agent_passphrase | default(none), 'pin': __keyops_agent_card_pin | default(none, true),
       'accept_findings': keyops_agent_accept_findings}) }}
+# The modules' released options take a passphrase only for a key in a file, and a PIN only for one on a smart card.
 keyops_agent_on_card: "(?i)pkcs11:"
 __keyops_agent_wants_pin: "(?i)pkcs11:(?!.*pin-source=)"
 __keyops_agent_key_locations: "{{ __keyops_agent_purposes | map(attribute='key') | list + [keyops_agent_post_quantum_key] }}"
@@ -29,3 +30,5 @@ __keyops_agent_key_locations: "{{ __keyops_agent_purposes | map(attribute='key')
 __keyops_agent_card_pin: >-
   {{ keyops_agent_pin | default('' if __keyops_agent_key_locations | select | reject('match', keyops_agent_on_card) | length > 0
                                 else keyops_agent_passphrase | default('') | regex_replace('^None$', ''), true) }}
+__keyops_agent_signing_passphrase: "{{ omit if keyops_agent_signing_key is match(keyops_agent_on_card) else keyops_agent_passphrase }}"
+__keyops_agent_signing_pin: "{{ __keyops_agent_card_pin | default(omit, true) if keyops_agent_signing_key is match(__keyops_agent_wants_pin) else omit }}"
