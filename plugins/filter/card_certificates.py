@@ -48,8 +48,8 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
@@ -70,6 +70,7 @@ def card_certificates(
     """
     items = []
     try:
+        # The released option ``format`` names the destination's kind of store.
         card_exports = [export for export in exports if export.get("format") == "token"]
         cards = {_identify_card(export["dest"]) for export in card_exports}
         for export in card_exports:
@@ -96,7 +97,7 @@ def _has_certificate(item: Mapping[str, Any], default_issuer: object) -> bool:
 
 def _identify_card(key_uri: str) -> tuple[str | None, ...]:
     """Return the parts of a PKCS#11 URI that identify the card."""
-    uri = reference.parse(key_uri).uri
+    uri = uris.parse_key(key_uri)
     return uri.module_path, uri.token, uri.serial
 
 

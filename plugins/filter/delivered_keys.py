@@ -72,7 +72,7 @@ def delivered_keys(
         for exported in export["keys"]:
             items[exported["key"]] = _build_removal_item(exported, declared.get(exported["key"], {}))
     for row in rows:
-        if row["format"] != "token":
+        if row["format"] != "token":  # a released result of key_export; only this format can hold a signing key
             continue
         for exported in row["keys"]:
             if exported["usage"] in SIGNING_USAGES and exported["key"] in items:

@@ -9,22 +9,19 @@ Only ``PrivateKey`` holds private key material, which its repr omits. The others
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
 
 
 @dataclass(frozen=True)
 class KeyReference:
-    """The location of a private key: an absolute file path, or an object on a token (see _keys/reference.py).
+    """The location of a private key: an absolute file path (see _keys/reference.py).
 
     Attributes:
-        text: The reference as the user wrote it; a URI contains no PIN.
-        path: The absolute path of the file; empty for a key on a token.
-        uri: The ``_tokens.uri.TokenUri`` of a key on a token, with library, token and label; None for a file.
+        text: The reference as the user wrote it.
+        path: The normalized path.
     """
 
     text: str
     path: str
-    uri: Any = None
 
 
 @dataclass(frozen=True)

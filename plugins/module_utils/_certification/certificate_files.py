@@ -74,6 +74,7 @@ def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
     if existing is None:
         return None
     try:
+        # The PKCS#12 format encrypts certificates too.
         if passphrase and key_bundles.is_keystore(existing.content):
             with path_in_errors(path):
                 certificates = key_bundles.import_keystores().read(existing.content, passphrase).certificates

@@ -46,8 +46,8 @@ def count_processes() -> int:
 
 
 def count_processes_for(keys: Sequence[Any]) -> int:
-    """Return how many processes may decrypt with these private keys: one if any is on a token, else one per core."""
-    if any(key.on_token for key in keys):
+    """Return how many processes may decrypt with these private keys: one if any is opaque, else one per core."""
+    if any(key.is_opaque for key in keys):
         return 1
     return count_processes()
 

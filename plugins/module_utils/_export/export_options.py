@@ -4,6 +4,8 @@
 """Validate the options of key_export before any key is read.
 
 A key on a token cannot be exported; only a recovery moves it to another token.
+
+The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations
@@ -182,7 +184,10 @@ def _read_token_spec(item: ExportItem) -> ExportSpec:
     # The released value ``format: token`` names a kind of store.
     if KeyLocation.parse(item["dest"]).kind is not TOKEN or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
-    reference.parse(item["dest"])
+    # Imported lazily: an export to a file needs no token code.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+    uri.parse_key(item["dest"])
     return ExportSpec(item, item["dest"], "token", PROFILES["modern"], HMAC)
 
 

@@ -5,6 +5,8 @@
 
 An existing file is either decrypted, or identified by this host's export history. Without ``force``, a file is not
 replaced if it holds a key that would be lost, cannot be decrypted, or is unknown.
+
+The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@
   signing key that is moved to a token, if the policy allows that for its usage.
 - A certificate of another key is refused. The certificates of the chain count as usage evidence for the key, so that a
   file that was exported here hides no evidence (_usage/directory_certificates.py).
+
+The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations

@@ -73,6 +73,14 @@ def load(content: bytes, passphrase: str | None) -> PrivateKey:
     return key_file.load(content, passphrase)
 
 
+def check_rewritable(content: bytes, passphrase: str | None) -> None:
+    """Raise a KeyopsError if ``replace_contents`` could not put a new certificate into this file."""
+    if is_keystore(content):
+        import_keystores().check_password(passphrase)
+    else:
+        replace_contents(content, content, [], passphrase)
+
+
 def replace_contents(template: bytes, key: bytes, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
     """Return the PEM or PKCS#12 file ``template`` with the key from the file ``key`` and these DER certificates.
 

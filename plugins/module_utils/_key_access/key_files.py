@@ -38,7 +38,7 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
         KeyUnreadable, WrongPassphrase: The message starts with the path.
         FileError: The file cannot be read.
     """
-    if age_locations.is_identity(path):
+    if age_locations.is_identity(path):  # this stored form of a location selects a line of its file
         # Imported lazily: most hosts have no age identities.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
 
@@ -72,7 +72,7 @@ def load_validated(path: str, passphrase: str | None) -> tuple[PrivateKey, objec
         KeyUnreadable, WrongPassphrase: The message starts with the path.
         FileError: The file cannot be read, or does not exist.
     """
-    if age_locations.is_identity(path):
+    if age_locations.is_identity(path):  # this stored form of a location selects a line of its file
         # Imported lazily: most hosts have no age identities.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
 

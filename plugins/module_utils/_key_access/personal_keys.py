@@ -16,7 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 class KeyRing(ExitStack):
@@ -52,14 +52,14 @@ def open_keys(
         yield [ring.keys[name] for name in options]
         return
 
-    on_tokens = [name for name in options if reference.is_token(params[name])]
-    in_files = [name for name in options if name not in on_tokens]
+    with_login = [name for name in options if KeyLocation.parse(params[name]).capabilities.unlocked_by == "pin"]
+    in_files = [name for name in options if name not in with_login]
     for name in options:
-        _check_credentials(params, name, name in on_tokens)
+        _check_credentials(params, name, name in with_login)
 
     # Files come first, so that a wrong passphrase does not waste a login.
     keys = _read_files(params, in_files)
-    if not on_tokens:
+    if not with_login:
         yield [keys[name] for name in options]
         return
 
@@ -67,11 +67,11 @@ def open_keys(
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
 
     requested = []
-    for name in on_tokens:
+    for name in with_login:
         uri = _parse_uri(params[name], name)
         requested.append(card_logins.RequestedKey(name, uri, params.get(f"{name}_pin")))
     with card_logins.opened(requested, lock_directory) as token_keys:
-        keys.update(zip(on_tokens, token_keys))
+        keys.update(zip(with_login, token_keys))
         yield [keys[name] for name in options]
 
 
@@ -83,17 +83,20 @@ def _read_files(params: Mapping[str, Any], names: Sequence[str]) -> dict[str, An
         return dict(zip(names, keys))
 
 
-def _check_credentials(params: Mapping[str, Any], name: str, on_token: bool) -> None:
+def _check_credentials(params: Mapping[str, Any], name: str, needs_login: bool) -> None:
     """Raise OptionError if a key on a token is given a passphrase, or a key file a PIN."""
-    if on_token and params[f"{name}_passphrase"] is not None:
+    if needs_login and params[f"{name}_passphrase"] is not None:
         raise OptionError(f"{name}_passphrase: {name} is a key on a token, which takes a PIN: give {name}_pin")
-    if not on_token and params.get(f"{name}_pin") is not None:
+    if not needs_login and params.get(f"{name}_pin") is not None:
         raise OptionError(f"{name}_pin: {name} is a key file, which may have a passphrase: give {name}_passphrase")
 
 
 def _parse_uri(text: str, name: str) -> Any:
     """Parse a key's PKCS#11 URI, prefixing errors with the option's name."""
+    # Imported lazily: an agent with key files needs no token code.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
     try:
-        return reference.parse(text).uri
+        return uri.parse_key(text)
     except KeyReferenceError as error:
         raise KeyReferenceError(f"{name}: {error}") from error

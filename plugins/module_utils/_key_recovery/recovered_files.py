@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 def read_path(item: KeyItem) -> str:
     """Return the path of a private key's file; raise OptionError if the item's options for that file are invalid."""
     path = reference.find_file(item["key"])
+    # In the vault's records, such a name marks a copy that is never expected to stay.
     if reference.is_pkcs12(item["key"]):
         raise OptionError(
             f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "

@@ -26,8 +26,8 @@ def sign(builder: Any, key: Any) -> Any:
     Raises:
         TokenError: The token does not sign.
     """
-    if getattr(key, "on_token", False):
-        return _sign_on_token(builder, key)
+    if getattr(key, "is_opaque", False):
+        return _sign_with_opaque_key(builder, key)
     return builder.sign(key, _choose_hash(key))
 
 
@@ -53,11 +53,11 @@ def _choose_hash(key: Any) -> Any:
     return hashes.SHA256()
 
 
-def _sign_on_token(builder: Any, key: Any) -> Any:
-    """Sign a certificate or CRL with a key on a token.
+def _sign_with_opaque_key(builder: Any, key: Any) -> Any:
+    """Sign a certificate or CRL with a key that is only a handle, such as one on a token.
 
     cryptography signs only with its own keys, so a temporary key of the same type signs first. The signed content names
-    the signature algorithm but neither key, so the token's signature can replace the temporary one.
+    the signature algorithm but neither key, so the real signature can replace the temporary one.
     """
     arguments: tuple[object, ...]
     scheme = _algorithms.find_signature_scheme(key, "Private")

@@ -1,10 +1,9 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Parse key references into ``KeyReference``, normalizing each path to one spelling.
+"""Validate the references of keys in files, and normalize each path to one spelling.
 
-A reference identifies one key on any host that has it: an absolute path, or a PKCS#11 URI with the library, the token
-and the object. No message repeats a URI, because it may contain a PIN.
+No message repeats the location of a key in another store, because a URI may contain a PIN.
 """
 
 from __future__ import annotations
@@ -15,42 +14,17 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, TOKEN, KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, KeyLocation
 
-#: A PKCS#12 file, and optionally the name of one of its keys.
+#: A PKCS#12 file, and optionally the name of one of its keys: a released form of the option ``key``.
 _PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
-
-
-def is_token(text: str) -> bool:
-    """Return whether a key reference has the PKCS#11 URI scheme; it may still be malformed."""
-    return TOKEN.matches(text)
-
-
-def parse(text: str) -> KeyReference:
-    """Parse a key reference: an absolute path or a PKCS#11 URI.
-
-    Raises:
-        KeyReferenceError: The text is neither, or the URI does not specify the library, the token and the object.
-    """
-    if not is_token(text):
-        return parse_path(text)
-    # Imported lazily: plays with key files need no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
-
-    parsed = uri.parse(text)
-    if parsed.module_path is None:
-        raise KeyReferenceError("key: specify the PKCS#11 library: pkcs11:...?module-path=/path/of/library.so")
-    if parsed.token is None and parsed.serial is None:
-        raise KeyReferenceError("key: specify the token with token= (its label) or serial= in the PKCS#11 URI")
-    if parsed.label is None and parsed.object_id is None:
-        raise KeyReferenceError("key: specify the key with object= (its label) or id= in the PKCS#11 URI")
-    return KeyReference(text=text, path="", uri=parsed)
 
 
 def parse_path(text: str) -> KeyReference:
     """Parse the reference of a key file; raise KeyReferenceError unless it is the absolute path of a file."""
-    if is_token(text):
-        raise KeyReferenceError("key: a key on a token (pkcs11: URI) cannot be used here; give an absolute file path")
+    location = KeyLocation.parse(text)
+    if location.file is None:
+        raise KeyReferenceError(f"key: {location.kind.describe_key()} cannot be used here; give an absolute file path")
     pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if pkcs12_match and pkcs12_match[2]:
         raise KeyReferenceError(

@@ -4,7 +4,7 @@
 """Key locations: the kind of store that each belongs to, its normal form, and the names that a rotation derives.
 
 The controller and hosts both use this code. It only classifies and rewrites text; ``_keys/reference.py`` validates a
-location before a host uses it.
+path, and ``_tokens/uri.py`` a URI, before a host uses it.
 """
 
 from __future__ import annotations
@@ -82,6 +82,10 @@ class StoreKind:
         """Return the location with what another one in the same store states about how to unlock it."""
         return text
 
+    def selects(self, text: str, found: str) -> bool:
+        """Return whether a location selects the key that a search has found at ``found``."""
+        return text == found
+
     def locate_key(self, text: str, key_id: str) -> str:
         """Return the location at which the key with this ID is expected, once it has been found at ``text``."""
         return text
@@ -93,6 +97,10 @@ class StoreKind:
     def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
         """Return the location at which a replaced key is kept."""
         return self.with_name(text, build_predecessor_name(self.get_name(text), key_id))
+
+    def describe_key(self) -> str:
+        """Return the words for any key of this kind, for a message that must not quote its location."""
+        return f"a key in a {self.name} store"
 
     def explain_unsupported(self, operation: str) -> KeyReferenceError:
         """Return the error for an operation that the store lacks, such as "archived"."""
@@ -143,6 +151,7 @@ class _Tokens(StoreKind):
     """PKCS#11 URIs (RFC 7512). A rotation extends the label, which is the attribute ``object``."""
 
     _LABEL = re.compile(r"\A(?i:pkcs11):(?:[^?]*;)?object=([^;?]*)")
+    _SELECTING_ATTRIBUTES = ("token", "serial", "label", "object_id")
 
     def matches(self, text: str) -> bool:
         return text.lower().startswith("pkcs11:")
@@ -163,6 +172,21 @@ class _Tokens(StoreKind):
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
         return uri.rename(text, name)
+
+    def selects(self, text: str, found: str) -> bool:
+        """A search reports all attributes of a key, and a URI may name only some. A malformed one selects nothing."""
+        # Not at the top: key files need no token code.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+        try:
+            wanted = uri.parse(text)
+            actual = uri.parse(found)
+        except KeyReferenceError:
+            return False
+        return all(getattr(wanted, name) in (None, getattr(actual, name)) for name in self._SELECTING_ATTRIBUTES)
+
+    def describe_key(self) -> str:
+        return "a key on a token (pkcs11: URI)"
 
 
 FILE = _Files(
@@ -254,6 +278,10 @@ class KeyLocation:
             return self.text
         scheme, colon, rest = self.text.partition(":")
         return scheme.lower() + colon + rest
+
+    def selects(self, found: str) -> bool:
+        """Return whether this location selects the key that a search has found at ``found``."""
+        return self.kind.selects(self.text, found)
 
     def locate_key(self, key_id: str) -> str:
         """Return the location at which the key with this ID is expected. It differs for each key of one file."""

@@ -38,7 +38,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
@@ -133,9 +135,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 def _read_item(item: protocol.KeyItem) -> RequestedKey:
     """Return the PKCS#11 URI and the PIN of one item of the module option ``keys``."""
     with key_in_errors(item["key"]):
-        uri = reference.parse(item["key"]).uri
-        if uri is None:
+        if KeyLocation.parse(item["key"]).file is not None:
+            reference.parse_path(item["key"])  # a malformed path has an error of its own
             raise OptionError("key: is a file; this module stores certificates only for keys on a token")
+        uri = uris.parse_key(item["key"])
         return RequestedKey(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
@@ -148,7 +151,7 @@ def _find_key_and_certificate(item: protocol.KeyItem, token: OpenToken | None, c
         certificate = _read_certificate(item["certificate"])
         key_pair = None
         if token:
-            key_pair = token.find_key(reference.parse(item["key"]).uri)
+            key_pair = token.find_key(uris.parse_key(item["key"]))
         if key_pair is None:
             if check_mode:
                 return _KeyAndCertificate(item, certificate)

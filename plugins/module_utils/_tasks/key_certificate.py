@@ -236,10 +236,7 @@ def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | Non
         existing = safe_files.read_existing(path)  # refuses a symbolic link, as the installation does
         if existing and key_bundles.is_requested(item):
             with path_in_errors(path):
-                if key_bundles.is_keystore(existing.content):
-                    key_bundles.import_keystores().check_password(item["passphrase"])
-                else:
-                    key_bundles.replace_contents(existing.content, existing.content, [], item["passphrase"])
+                key_bundles.check_rewritable(existing.content, item["passphrase"])
         installed_certificates.check_writable(state_dir)
     except KeyopsError as error:
         return _describe_error(error)
@@ -272,8 +269,9 @@ def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
         bundle = certificate_files.read(path, item["passphrase"])
         if bundle is None:
             return None
+        # The PKCS#12 format encrypts certificates too, so only there is a missing password an error.
         if item["key"] and key_bundles.is_keystore(bundle.file.content):
-            read_facts(item["key"], item["passphrase"])  # reports a missing password
+            read_facts(item["key"], item["passphrase"])
         _refuse_unparsable(bundle, path)
         return replace(bundle, parts=tuple(bundle.certificates))
     if not path.endswith(SUCCESSOR_SUFFIX):

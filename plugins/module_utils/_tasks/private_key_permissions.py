@@ -79,6 +79,7 @@ def _describe_permissions(file: safe_files.ExistingFile) -> protocol.Permissions
 def _check_key(file: safe_files.ExistingFile, key_id: str | None) -> None:
     """Raise KeyUnreadable unless the file holds the private key with this ID, or any private key if the ID is None."""
     for found in file_contents.read(file.content).keys:
+        # Only the search's parser reads these two file formats.
         if found.container in (AGE, TSS2) and (key_id is None or (found.facts and found.facts.key_id == key_id)):
             return
     try:

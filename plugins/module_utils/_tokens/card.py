@@ -84,8 +84,8 @@ def as_private_key(key: objects.TokenObject, pin: str | None = None) -> Any:
 class _Key:
     """The base class of private keys on a token."""
 
-    #: Callers check this before they pass a key to cryptography, which accepts only its own key objects.
-    on_token = True
+    #: The object is only a handle: cryptography does not accept it, and only this process can use it.
+    is_opaque = True
 
     def __init__(self, label: str, public_key: Any, handle: Any, login: dict[str, str]) -> None:
         """Wrap a private key on a token. ``login`` holds the PIN if the key requires it at every use."""

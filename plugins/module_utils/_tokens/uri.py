@@ -87,6 +87,22 @@ def parse(text: str) -> TokenUri:
     )
 
 
+def parse_key(text: str) -> TokenUri:
+    """Parse the URI of one key, which identifies it on any host that has it.
+
+    Raises:
+        KeyReferenceError: As for ``parse``, or the URI does not specify the library, the token and the object.
+    """
+    parsed = parse(text)
+    if parsed.module_path is None:
+        raise KeyReferenceError("key: specify the PKCS#11 library: pkcs11:...?module-path=/path/of/library.so")
+    if parsed.token is None and parsed.serial is None:
+        raise KeyReferenceError("key: specify the token with token= (its label) or serial= in the PKCS#11 URI")
+    if parsed.label is None and parsed.object_id is None:
+        raise KeyReferenceError("key: specify the key with object= (its label) or id= in the PKCS#11 URI")
+    return parsed
+
+
 def build_key_uri(library: str, serial: str, token: str, label: str, object_id: str) -> str:
     """Return the PKCS#11 URI of a private key, in a form that ``parse`` accepts. ``object_id`` is hex, or empty."""
     attributes = {"token": token, "serial": serial, "object": label}

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Report the recipients of archived age identities, and plan their recovery."""
+"""Report the recipients of archived age identities, and plan their recovery.
+
+Only age has the released result ``recipients``, the option ``format``, and the stored locations ``PATH#age...``.
+"""
 
 from __future__ import annotations
 

@@ -16,12 +16,11 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, KeyReferenceError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -31,7 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 
 #: The host of the findings about a CA on the controller.
 CONTROLLER = "localhost"
-_URI_ATTRIBUTES = ("token", "serial", "label", "object_id")
 
 
 @dataclass(frozen=True, order=True)
@@ -114,20 +112,8 @@ def _find_scanned(ca: NamedCa, key: ObservedKey, index: Mapping[str, Sequence[Ob
         candidates = index.get(ca.host, ())
     else:
         candidates = index.get(key.key_id or "", ())
-    return next((found for found in candidates if _is_at(found, ca.key)), None)
-
-
-def _is_at(key: ObservedKey, location: str) -> bool:
-    """Return whether a scanned key is at a path, or has all the attributes by which a URI selects a key."""
-    # In the released result of a search, a key on a token has a URI with all its attributes.
-    if not (TOKEN.matches(key.path) and TOKEN.matches(location)):
-        return key.path == location
-    try:
-        named = uri.parse(location)
-        found = uri.parse(key.path)
-    except KeyReferenceError:  # the roles report a malformed URI
-        return False
-    return all(getattr(named, name) in (None, getattr(found, name)) for name in _URI_ATTRIBUTES)
+    location = KeyLocation.parse(ca.key)
+    return next((found for found in candidates if location.selects(found.path)), None)
 
 
 def _read_on_controller(key: ObservedKey, certificate_path: str) -> ObservedKey:

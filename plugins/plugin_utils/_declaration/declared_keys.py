@@ -18,8 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items, key_schema, typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -184,7 +185,7 @@ def _normalize_item(item: DeclaredKey) -> DeclaredKey:
     """
     try:
         normalized = typed.normalize_declared_key(item)
-        age_items.check(normalized)
+        age_options.check(normalized)
         return normalized
     except OptionError as error:
         raise OptionError(f"{item.get('key')}: {error}") from error

@@ -143,6 +143,7 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
     imported = set()
     for key_id in key_ids:
         locations = host_keys.list_locations(vault, survey, host, key_id)
+        # In the vault's records, only the name of a location marks a copy.
         if locations and all(reference.is_pkcs12(location) for location in locations):
             imported.add(key_id)
     return imported

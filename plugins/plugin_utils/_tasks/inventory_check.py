@@ -128,7 +128,7 @@ def check_card_algorithms(host: Host) -> None:
         return
 
     for export in _list_dictionaries(host.evaluated("keyops_exports")):
-        if export.get("format") != "token":
+        if export.get("format") != "token":  # a released option of key_export
             continue
         for item in _list_dictionaries(export.get("keys")):
             key = str(item.get("key"))

@@ -144,6 +144,7 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
     usages = []
     for usage in _SIGNING_USAGES:
         rule = rules.get(usage)
+        # This is a released value of the policy's rule.
         if rule is not None and rule.enforced and rule.value == "token":
             usages.append(usage)
     return usages
@@ -196,6 +197,7 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
+    # The released rule and the released option ``format`` both name this kind of store.
     if rule.value == "token" and row["format"] == "token":
         return []
 

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -183,7 +183,7 @@ def _prepare_identities(
         item["format"] = age_identities.choose_format(item, revisions)
         if item["format"] != "age":  # a released option, with rules of its own
             continue
-        age_items.check(item)
+        age_options.check(item)
         if revisions and revisions[-1].algorithm != "x25519":
             remedy = offer("recover it to a file of its own", "correct")
             raise OptionError(f"keys: {item['key']}: key {item['key_id'][:16]}... is not an age identity; {remedy}")

@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -58,7 +58,7 @@ def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None =
         reply: The host's inspection of these keys, if the caller has just received it.
     """
     for item in task.params["keys"]:
-        age_items.check(item)
+        age_options.check(item)
     if reply is None:
         reply = task.call(protocol.INSPECT, None)
     rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)

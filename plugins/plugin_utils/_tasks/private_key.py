@@ -31,8 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import age_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -71,7 +71,7 @@ def run(
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
     """
     for item in task.params["keys"]:
-        age_items.check(item)
+        age_options.check(item)
         if task.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession
             post_quantum.require_library(item["algorithm"] or "", item["key"])
     writes_vault = task.vault is not None and not task.check_mode

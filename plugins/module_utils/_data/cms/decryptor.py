@@ -96,7 +96,7 @@ class Decryptor:
         key_id: The SHA-256 digest of the SubjectPublicKeyInfo, in lower-case hexadecimal.
         certificates: The key's certificates in DER.
         private_key: An object like those of the cryptography library: ``decrypt``, ``exchange`` or ``decapsulate``.
-        on_token: Whether the key is on a token. Only the process that has logged in can use such a key.
+        is_opaque: Whether the key's store does its operations. Only the process that has logged in can use such a key.
     """
 
     def __init__(self, name: str, private_key: Any, certificates: Iterable[bytes] = ()) -> None:
@@ -113,7 +113,7 @@ class Decryptor:
         self.name = name
         self.private_key = private_key
         self.certificates = tuple(certificates)
-        self.on_token = bool(getattr(private_key, "on_token", False))
+        self.is_opaque = bool(getattr(private_key, "is_opaque", False))
         spki = _encode_public_key(private_key.public_key())
         self.key_id = hashlib.sha256(spki).hexdigest()
         self._is_rsa = isinstance(private_key.public_key(), rsa.RSAPublicKey)
@@ -239,7 +239,7 @@ class Decryptor:
 
     def _decrypt_with_rsa(self, encrypted_key: EncryptedKey) -> bytes:
         """Decrypt a content key with RSA PKCS#1 v1.5 or RSA-OAEP. Return empty bytes if the padding is invalid."""
-        if encrypted_key.scheme == RSA_PKCS1 and not self.on_token and not self._is_pkcs1_permitted:
+        if encrypted_key.scheme == RSA_PKCS1 and not self.is_opaque and not self._is_pkcs1_permitted:
             raise DataUnsupported(f"{PKCS1_REFUSED_MESSAGE}; decrypt on a host that is not in FIPS mode")
 
         rsa_padding: Any = padding.PKCS1v15()

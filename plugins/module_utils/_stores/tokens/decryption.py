@@ -10,9 +10,9 @@ from contextlib import ExitStack
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 
 
 def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStack) -> list[tuple[Any, list[bytes]]]:
@@ -20,7 +20,7 @@ def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStac
     requested = []
     for option, item in items.items():
         try:
-            uri = reference.parse(item["key"]).uri
+            uri = uris.parse_key(item["key"])
         except KeyReferenceError as error:
             raise KeyReferenceError(f"{option}: {error}") from error
         requested.append(card_logins.RequestedKey(option, uri, item["pin"]))

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     importing,
@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     session,
     templates,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
@@ -104,7 +105,7 @@ class DestinationTokens:
         self, spec: ExportSpec, source: SourceKey, key: objects.TokenObject, history: tuple[ExportVersion, ...]
     ) -> TokenPlan:
         """Plan to keep a key that the token already has, after checking its label, identity and attributes."""
-        label = reference.parse(spec.dest).uri.label
+        label = uris.parse_key(spec.dest).label
         if label not in (None, key.label):
             raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
         token_key_match.prove_match(key)
@@ -213,12 +214,12 @@ class DestinationTokens:
 def _choose_label(spec: ExportSpec, source: SourceKey) -> str:
     """Return the token label for an imported key: from the destination URI, or its file name up to the first dot."""
     file_name = os.path.basename(str(source.item["key"]))
-    return reference.parse(spec.dest).uri.label or file_name.partition(".")[0]
+    return uris.parse_key(spec.dest).label or file_name.partition(".")[0]
 
 
 def _choose_object_id(spec: ExportSpec, source: SourceKey) -> bytes:
     """Return the CKA_ID for an imported key: from the destination URI, or 20 bytes of its public key's digest."""
-    return reference.parse(spec.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
+    return uris.parse_key(spec.dest).object_id or bytes.fromhex(str(source.key_id))[:20]
 
 
 @contextlib.contextmanager
@@ -238,7 +239,7 @@ def open_destinations(specs: Sequence[ExportSpec], state_dir: str | None) -> Ite
     requested = []
     for spec in specs:
         with key_in_errors(spec.dest):
-            uri = reference.parse(spec.dest).uri
+            uri = uris.parse_key(spec.dest)
             pin = session.choose_pin(spec.item["pin"], uri)
             requested.append(RequestedKey(spec.dest, uri, pin))
     with OpenTokens(requested, state_dir) as tokens:

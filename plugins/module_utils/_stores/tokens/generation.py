@@ -48,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -64,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -91,12 +92,12 @@ class TokenStorage(GeneratingStore):
 
     def identify_location(self, key: str) -> Hashable:
         """Validate a key's URI, and return the parts that select the key. Two names for one token still differ."""
-        uri = reference.parse(key).uri
+        uri = uris.parse_key(key)
         return (uri.module_path, uri.token, uri.serial, uri.label or uri.object_id)
 
     def complete_spec(self, spec: KeySpec, item: KeyItem) -> KeySpec:
         """Validate the PIN and other token options, and return the spec with them."""
-        options = generation_options.read(item, reference.parse(spec.key).uri)
+        options = generation_options.read(item, uris.parse_key(spec.key))
         object_id = options.uri.object_id
         return replace(spec, store_options=options, details={"object_id": object_id.hex() if object_id else None})
 

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token
     lock_for_logins,
     read_token,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
     KeyItem,
     TokenItem,
@@ -144,7 +144,7 @@ class TokenInspection(InspectingStore):
         if item.get("passphrase") is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
 
-        key_uri = reference.parse(item["key"]).uri
+        key_uri = uri.parse_key(item["key"])
         pin = _read_pin(item, key_uri)
         try:
             token = self._reader.read(key_uri, pin)[0]

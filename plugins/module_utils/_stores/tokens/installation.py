@@ -49,7 +49,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
     possession,
     post_quantum,
-    reference,
     token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
@@ -323,7 +322,7 @@ def _build_token_login(item: TokenItem) -> RequestedKey:
     uri = uris.parse(item["key"])
     lacks_token = uri.token is None and uri.serial is None
     if uri.label is not None or uri.module_path is None or lacks_token:
-        uri = reference.parse(item["key"]).uri  # the usual checks of a key reference apply
+        uri = uris.parse_key(item["key"])  # the usual checks of a key reference apply
     pin = session.choose_pin(item["pin"], uri)
     name = _describe_item(item)
     return RequestedKey(name, replace(uri, label=uri.label or name), pin)
@@ -360,10 +359,8 @@ def _read_archived_label(record: Record) -> str | None:
     The label cannot be verified: nothing but the record vouches for it.
     """
     try:
-        if not reference.is_token(record.place):
-            return None
-        return reference.parse(record.place).uri.label
-    except KeyReferenceError:
+        return uris.parse_key(record.place).label
+    except KeyReferenceError:  # the key was archived from a file, or the URI is malformed
         return None
 
 

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import predecessors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     session,
     uri,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
@@ -243,7 +244,7 @@ def _read_item(item: Mapping[str, Any]) -> RequestedKey:
     with key_in_errors(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
-        key_uri = reference.parse(item["key"]).uri
+        key_uri = uris.parse_key(item["key"])
         if key_uri.label is None or key_uri.object_id is not None:
             raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
         return RequestedKey(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))

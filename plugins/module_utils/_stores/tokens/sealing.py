@@ -35,7 +35,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     possession,
-    reference,
     token_facts,
     token_key_match,
 )
@@ -55,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
@@ -185,7 +185,7 @@ def _parse_uri_and_pin(item: KeyItem) -> RequestedKey:
     """Return the PKCS#11 URI and the PIN of an item of ``keys``."""
     if item["passphrase"] is not None:
         raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
-    uri = reference.parse(item["key"]).uri
+    uri = uris.parse_key(item["key"])
     return RequestedKey(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
@@ -193,7 +193,7 @@ def _find_key_on_token(item: KeyItem, token: OpenToken | None, pool: token_facts
     """Find a configured private key on its token, and add the usages that ``pool`` lists for its copies."""
     if not token:
         return _KeyOnToken(None, None)
-    pair = token.find_key(reference.parse(item["key"]).uri)
+    pair = token.find_key(uris.parse_key(item["key"]))
     if not pair or not pair.private:
         return _KeyOnToken(token, None)
     return _KeyOnToken(token, pair.private, pool.merge_usages(token_facts.read_facts(pair.private)))

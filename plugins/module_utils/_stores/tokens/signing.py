@@ -25,12 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
 
@@ -163,7 +164,7 @@ class TokenKeys(ProvingStore):
         requested = []
         for item in context.items:
             with key_in_errors(item["key"]):
-                uri = reference.parse(item["key"]).uri
+                uri = uris.parse_key(item["key"])
                 pin = session.choose_pin(item.get("pin"), uri)
                 requested.append(RequestedKey(item["key"], uri, pin))
 
@@ -183,7 +184,7 @@ class TokenKeys(ProvingStore):
         token = self._tokens.get_token(access["key"])
         if token is None:
             return None
-        pair = token.find_key(reference.parse(access["key"]).uri)
+        pair = token.find_key(uris.parse_key(access["key"]))
         if pair is None:
             return None
 

@@ -118,7 +118,7 @@ def test_made_up_files_fill_no_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         efs_keys,
         "decrypt_file_key",
         lambda file, keys: SimpleNamespace(
-            decrypted_by=SimpleNamespace(key_id="0" * 64, on_token=True), certificate=None, file_key=file_key
+            decrypted_by=SimpleNamespace(key_id="0" * 64, is_opaque=True), certificate=None, file_key=file_key
         ),
     )
     monkeypatch.setattr(efs_files, "_STORED_BYTES_FACTOR", 1)

@@ -10,7 +10,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
     ],
 )
 def test_paths(text, path):
-    parsed = reference.parse(text)
+    parsed = reference.parse_path(text)
     assert (parsed.text, parsed.path) == (text, path)
 
 
@@ -47,21 +47,15 @@ def test_paths(text, path):
 )
 def test_others_are_refused(text):
     with pytest.raises(KeyReferenceError):
-        reference.parse(text)
+        reference.parse_path(text)
 
 
 URI = "pkcs11:token=ops;object=mail;type=private?module-path=/usr/lib/hsm.so"
 
 
-@pytest.mark.parametrize("read", [reference.parse, reference.parse_path])
-def test_paths_are_read_alike(read):
-    assert read("/etc/keyops/mail.key") == KeyReference("/etc/keyops/mail.key", "/etc/keyops/mail.key")
-
-
 def test_a_uri_names_library_token_and_object():
-    parsed = reference.parse(URI)
-    assert (parsed.text, parsed.path) == (URI, "")
-    assert (parsed.uri.token, parsed.uri.label, parsed.uri.module_path) == ("ops", "mail", "/usr/lib/hsm.so")
+    parsed = uri.parse_key(URI)
+    assert (parsed.token, parsed.label, parsed.module_path) == ("ops", "mail", "/usr/lib/hsm.so")
 
 
 @pytest.mark.parametrize(
@@ -76,15 +70,15 @@ def test_a_uri_names_library_token_and_object():
 )
 def test_a_uri_that_leaves_something_open_is_refused(text):
     with pytest.raises(KeyReferenceError):
-        reference.parse(text)
+        uri.parse_key(text)
 
 
 def test_where_only_files_are_taken_a_uri_is_refused():
-    with pytest.raises(KeyReferenceError):
+    with pytest.raises(KeyReferenceError, match=r"a key on a token \(pkcs11: URI\) cannot be used here"):
         reference.parse_path(URI)
 
 
-@pytest.mark.parametrize("read", [reference.parse, reference.parse_path])
+@pytest.mark.parametrize("read", [uri.parse_key, reference.parse_path])
 @pytest.mark.parametrize("scheme", ["pkcs11:", "PKCS11:"])
 def test_pins_are_not_repeated(read, scheme):
     with pytest.raises(KeyReferenceError) as caught:
@@ -94,5 +88,5 @@ def test_pins_are_not_repeated(read, scheme):
 
 def test_a_key_in_place_of_a_path_is_not_repeated():
     with pytest.raises(KeyReferenceError) as caught:
-        reference.parse("-----BEGIN PRIVATE KEY----- MIIEvQ")
+        reference.parse_path("-----BEGIN PRIVATE KEY----- MIIEvQ")
     assert "MIIEvQ" not in str(caught.value)

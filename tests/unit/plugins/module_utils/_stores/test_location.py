@@ -93,3 +93,19 @@ def test_only_a_scheme_is_written_in_lower_case() -> None:
 def test_each_key_of_a_file_has_its_own_location() -> None:
     assert KeyLocation.parse("/keys.txt#age").locate_key("ab" * 32) == "/keys.txt#age-" + "ab" * 8
     assert KeyLocation.parse("/mail.key").locate_key("ab" * 32) == "/mail.key"
+
+
+@pytest.mark.parametrize(
+    ("text", "found", "is_selected"),
+    [
+        ("/tls/ca.key", "/tls/ca.key", True),
+        ("/tls/ca.key", "/tls/ca.key.next", False),
+        ("pkcs11:token=t;object=ca", "pkcs11:token=t;serial=1;object=ca;id=%01;type=private?module-path=/lib.so", True),
+        ("pkcs11:token=t;object=ca", "pkcs11:token=t;object=www", False),
+        ("pkcs11:token=t;id=%02", "pkcs11:token=t;object=ca;id=%01", False),
+        ("pkcs11:token=t", "/tls/ca.key", False),
+        ("pkcs11:slot-id=1", "pkcs11:slot-id=1", False),
+    ],
+)
+def test_a_location_selects_a_found_key(text, found, is_selected):
+    assert KeyLocation.parse(text).selects(found) is is_selected

@@ -69,7 +69,7 @@ class TokenKey:
     """A key like those of ``_tokens.card``: it decrypts, and is nowhere to be had."""
 
     inner: Any
-    on_token = True
+    is_opaque = True
 
     def public_key(self) -> Any:
         return self.inner.public_key()

@@ -13,9 +13,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, WrongPin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_token import Contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    TOKEN,
     build_predecessor_name,
     build_successor_name,
 )
@@ -50,7 +50,7 @@ def inspect(token_uri: str, facts: TokenFacts, token: Any, pins: Sequence[str], 
 def _select_declared(protected: Sequence[str], facts: TokenFacts) -> dict[str, TokenUri]:
     """Return the parsed URI of each key reference that matches this token."""
     declared = {}
-    for text in filter(reference.is_token, protected):
+    for text in filter(TOKEN.matches, protected):
         try:
             key = uri.parse(text)
         except KeyReferenceError as error:

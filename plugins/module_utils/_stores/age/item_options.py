@@ -1,5 +1,4 @@
 # Copyright: keyops.lifecycle contributors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 """Refuse the options that cannot apply to an age identity file."""
@@ -10,8 +9,8 @@ from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN
 
 #: By option, why it cannot apply.
 _INAPPLICABLE = {
@@ -29,8 +28,8 @@ def check(item: Mapping[str, object]) -> None:
     """Raise OptionError if an item of ``keyops_keys``, or of a module's ``keys``, is an invalid one for age."""
     key = str(item.get("key"))
     if item.get("format") != "age" and not age_locations.is_identity(key):
-        return  # the released option format, and these refusals, exist only for age
-    if reference.is_token(key):
+        return
+    if TOKEN.matches(key):
         raise OptionError(f"format: an age identity is not on a token; {offer('give the path of a file', 'correct')}")
     for option, reason in _INAPPLICABLE.items():
         if item.get(option) not in (None, False, []):
