@@ -111,6 +111,7 @@ def test_twelve_histories_have_every_start(first):
     assert taken == set(starts.CYCLE)
 
 
+@pytest.mark.system
 def test_a_seed_and_its_commands_both_reproduce_a_prepared_history():
     first = history.draw("any seed.1", 4)
     second = history.draw("any seed.1", 4)
