@@ -59,8 +59,16 @@ class StoreKind:
         return text.lower().startswith(f"{self.name}:")
 
     def normalize(self, text: str) -> str:
-        """Return the spelling by which locations are compared and stored."""
+        """Return the spelling in which a location is stored."""
         return text
+
+    def identify(self, text: str) -> str:
+        """Return a text that is equal for all spellings of a location, and for all ways to reach its store."""
+        return self.normalize(text)
+
+    def identify_store(self, text: str) -> str:
+        """Return the part of ``identify`` that names the store. By default, a host has one store of each kind."""
+        return f"{self.name}:"
 
     def get_file(self, text: str) -> str | None:
         """Return the path of the file that holds the key, or None if no file does."""
@@ -156,6 +164,15 @@ class _Tokens(StoreKind):
     def matches(self, text: str) -> bool:
         return text.lower().startswith("pkcs11:")
 
+    def identify(self, text: str) -> str:
+        # Not at the top: key files need no token code.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+        return uri.identify(text)
+
+    def identify_store(self, text: str) -> str:
+        return self.identify(text).partition(";")[0]
+
     def get_name(self, text: str) -> str:
         label = self._LABEL.match(text)
         return unquote(label[1]) if label else ""
@@ -241,8 +258,21 @@ class KeyLocation:
 
     @property
     def normal_form(self) -> str:
-        """The spelling by which locations are compared and stored."""
+        """The spelling in which the location is stored. It still states how to reach the store."""
         return self.kind.normalize(self.text)
+
+    @property
+    def identity(self) -> str:
+        """What is compared: the location without its spelling, and without a token's library and PIN source.
+
+        One host may have two stores with the same name, so two of its items may have the same identity.
+        """
+        return self.kind.identify(self.text)
+
+    @property
+    def store_identity(self) -> str:
+        """The same for the store that holds the key. The location may also be that of a token, without a key."""
+        return self.kind.identify_store(self.text)
 
     @property
     def file(self) -> str | None:

@@ -103,6 +103,29 @@ def parse_key(text: str) -> TokenUri:
     return parsed
 
 
+def identify(text: str) -> str:
+    """Return a URI with only the attributes that name the token and the key, in one spelling.
+
+    Labels are the names. A serial number or an ID counts only in a URI without that label, since a token's replacement
+    and a recovered key have others. The token's attribute comes first. A malformed URI is returned unchanged.
+    """
+    try:
+        parsed = parse(text)
+    except KeyReferenceError:
+        return text
+
+    parts = [""]
+    if parsed.token is not None:
+        parts = [f"token={quote(parsed.token, safe='')}"]
+    elif parsed.serial is not None:
+        parts = [f"serial={quote(parsed.serial, safe='')}"]
+    if parsed.label is not None:
+        parts.append(f"object={quote(parsed.label, safe='')}")
+    elif parsed.object_id is not None:
+        parts.append(f"id={quote(parsed.object_id, safe='')}")
+    return SCHEME + ";".join(parts)
+
+
 def build_key_uri(library: str, serial: str, token: str, label: str, object_id: str) -> str:
     """Return the PKCS#11 URI of a private key, in a form that ``parse`` accepts. ``object_id`` is hex, or empty."""
     attributes = {"token": token, "serial": serial, "object": label}

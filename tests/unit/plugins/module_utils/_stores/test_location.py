@@ -109,3 +109,20 @@ def test_each_key_of_a_file_has_its_own_location() -> None:
 )
 def test_a_location_selects_a_found_key(text, found, is_selected):
     assert KeyLocation.parse(text).selects(found) is is_selected
+
+
+@pytest.mark.parametrize(
+    ("text", "identity", "store_identity"),
+    [
+        ("//tls/./www.key", "/tls/www.key", "file:"),
+        ("pkcs11:token=t;object=a?module-path=/a.so&pin-source=/pin", "pkcs11:token=t;object=a", "pkcs11:token=t"),
+        ("PKCS11:type=private;object=%61;token=%74?module-path=/b.so", "pkcs11:token=t;object=a", "pkcs11:token=t"),
+        ("pkcs11:model=m;serial=1;token=t;id=%01;object=a", "pkcs11:token=t;object=a", "pkcs11:token=t"),
+        ("pkcs11:id=%0a;serial=1", "pkcs11:serial=1;id=%0A", "pkcs11:serial=1"),
+        ("pkcs11:token=t%3bobject%3da?module-path=/a.so", "pkcs11:token=t%3Bobject%3Da", "pkcs11:token=t%3Bobject%3Da"),
+        ("pkcs11:slot-id=1", "pkcs11:slot-id=1", "pkcs11:slot-id=1"),
+    ],
+)
+def test_the_identity_has_neither_access_nor_spelling(text, identity, store_identity):
+    location = KeyLocation.parse(text)
+    assert (location.identity, location.store_identity) == (identity, store_identity)
