@@ -26,6 +26,7 @@ class ActionModule(LifecycleAction):
     """Update copies of certificates, and report which services must reload their keys."""
 
     argument_spec = ARGUMENT_SPEC
+    opens_tokens = False
     declared_guards = guards.Guards(destroys=(), policy=(guards.CHECKED_CERTIFICATE,))
     accepts_missing_vault = True
 

@@ -181,6 +181,12 @@ options:
             key. For keys on tokens only.
         type: bool
         default: true
+      shared_hsm:
+        description:
+          - A name of your choice for an HSM that several hosts use. The controller runs their tasks one at a time, so
+            they get one key. For keys on tokens only. Requires a vault.
+        type: str
+        version_added: 1.2.0
       accept_findings:
         description:
           - Names of properties that the token is not required to enforce. By default, a signing key is generated only

@@ -115,6 +115,12 @@ options:
         description: Rotate a nonsigning key even if other hosts share it. This host then has its own key.
         type: bool
         default: false
+      shared_hsm:
+        description: >-
+          The name of an HSM that several hosts use. Hosts whose items in C(keyops_keys) have the same name and key
+          share that key, and the role C(rotate) replaces it for all of them at once.
+        type: str
+        version_added: 1.2.0
       old_keys:
         description:
           - What happens to the keys that rotations of this key have replaced.

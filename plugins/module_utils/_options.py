@@ -249,6 +249,7 @@ KEY_ON_TOKEN = {
     "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
     "sealed": {"type": "bool", "default": True},
+    "shared_hsm": {"type": "str"},
 }
 
 #: The keys of private_key.
@@ -339,6 +340,7 @@ ROTATED_KEYS: ArgumentSpec = {
             "acme": {"type": "dict", "options": _ACME_SERVER},
             "reuse_key": {"type": "bool", "default": False, "no_log": False},
             "split_shared": {"type": "bool", "default": False},
+            "shared_hsm": {"type": "str"},
             "old_keys": {"type": "str", "choices": ["auto", "keep", "expendable"], "no_log": False},
             "destroy_unarchived": {"type": "bool", "default": False},
             "archive": {"type": "bool", "default": True},

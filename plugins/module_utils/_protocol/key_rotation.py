@@ -38,6 +38,7 @@ class KeyItem(ExistingKeyItem):
     acme: AcmeServerOption | None
     reuse_key: bool
     split_shared: bool
+    shared_hsm: str | None
     old_keys: str | None
     destroy_unarchived: bool
     archive: bool

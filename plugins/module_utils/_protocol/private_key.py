@@ -37,6 +37,7 @@ class KeyItem(ExistingKeyItem):
     request: RequestOptions | None
     accept_findings: list[str]
     sealed: bool
+    shared_hsm: str | None
 
 
 class Options(StateDirOptions, PolicyOptions):

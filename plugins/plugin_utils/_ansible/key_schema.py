@@ -297,6 +297,14 @@ class DeclaredKey(TypedDict, total=False):
             "tokens",
         ),
     ]
+    shared_hsm: Annotated[
+        str,
+        Option(
+            "A name for the HSM on which [several hosts share](tokens.md#keys-that-several-hosts-use) this key.",
+            ["private_key", "key_rotation"],
+            "tokens",
+        ),
+    ]
     unwrap: Annotated[
         bool, Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key"], "tokens")
     ]

@@ -16,6 +16,7 @@
 6. A task that changes a host first compares the vault with the host's receipts, and announces a vault that it creates.
 7. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has the changes that
    the host had already made: a generated key exists, even if the vault then failed.
+8. A task that may use a shared HSM holds that HSM's lock (shared_hsms.py).
 """
 
 from __future__ import annotations
@@ -56,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     controller_paths,
     host_remedies,
     id_file,
+    shared_hsms,
     validation,
     variable_names,
     vault_remedies,
@@ -149,6 +151,8 @@ class LifecycleAction(ModuleRunner):
     fails_if_unreachable = False
     #: The option ``policy`` never fails the task, not even if its file is empty.
     policy_only_warns = False
+    #: If False, the task never opens a token, even if its options name one.
+    opens_tokens = True
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
     #: The options that are paths on the controller. The entry file receives them as absolute paths.
@@ -163,6 +167,9 @@ class LifecycleAction(ModuleRunner):
     _guard_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
+    _sharing: shared_hsms.DeclaredSharing
+    #: The names of the shared HSMs whose locks the task holds.
+    _shared_hsms: frozenset[str] = frozenset()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
@@ -180,12 +187,13 @@ class LifecycleAction(ModuleRunner):
         self._user_options = self._take_and_mask_options(self._mask)
         super().run(tmp, task_vars)
         try:
-            with contextlib.ExitStack() as vaults:
+            with contextlib.ExitStack() as resources:
                 require_evaluated(self._user_options)
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
-                return self._finish(self._run_entry_file(self._build_controller_task(vaults)))
+                self._lock_shared_hsms(resources)
+                return self._finish(self._run_entry_file(self._build_controller_task(resources)))
         except HostFailed as error:
             return self._finish(self._add_failure_context(error.result))
         except KeyopsError as error:
@@ -198,6 +206,13 @@ class LifecycleAction(ModuleRunner):
                 raise
             failure = {"failed": True, "msg": self._explain_unreachable(error), "error_class": "HostError"}
             return self._finish(self._add_failure_context(failure))
+
+    def _lock_shared_hsms(self, locks: contextlib.ExitStack) -> None:
+        """Wait until no other task uses the shared HSMs that this one may use; ``locks`` releases them."""
+        self._sharing = shared_hsms.DeclaredSharing(self._templar, self._variables)
+        if self.opens_tokens:
+            self._shared_hsms = frozenset(self._sharing.list_hsms(self._get_target_host(), self._user_options))
+            locks.enter_context(shared_hsms.hold(self._shared_hsms, self._is_check_mode))
 
     def _get_target_host(self) -> str:
         """Return the name of the host on which the task's module runs."""

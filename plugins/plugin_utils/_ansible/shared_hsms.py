@@ -1,0 +1,120 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read which HSMs the inventory declares as shared (``shared_hsm``), and let one task at a time use each of them.
+
+A host's own locks do not reach other hosts, so the controller holds the lock, for a whole task. The kernel releases it
+when the task's process ends. It does not reach other controllers, or other users of this one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from ansible import constants as C
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+
+#: In seconds. A task may have to wait for those of all other forks.
+_TIMEOUT = 3600.0
+#: A location is an option, an element of a list, or a member of such an element.
+_MAX_DEPTH = 3
+
+
+@dataclass(frozen=True)
+class SharedKey:
+    """A key on a shared HSM. It is equal for all hosts that declare the key as shared with each other."""
+
+    hsm: str
+    identity: str
+
+
+def read_item(item: object) -> SharedKey | None:
+    """Return the shared key that an item of ``keyops_keys`` or of a module declares, or None."""
+    if not isinstance(item, Mapping) or not item.get("shared_hsm"):
+        return None
+    location = KeyLocation.parse(str(item.get("key")))
+    if not location.capabilities.can_be_shared_by_hosts:
+        return None
+    return SharedKey(str(item["shared_hsm"]), location.identity)
+
+
+class DeclaredSharing:
+    """The shared keys in the hosts' ``keyops_keys``. A host's variables are read when they are first needed."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
+        """Prepare to read the inventory of the task that has these variables."""
+        self._templar = templar
+        self._variables = variables
+        self._by_host: dict[str, frozenset[SharedKey]] = {}
+
+    def read(self, host: str) -> frozenset[SharedKey]:
+        """Return the shared keys that a host declares, whether present or absent."""
+        if host not in self._by_host:
+            keys = [read_item(item) for item in self._read_items(host)]
+            self._by_host[host] = frozenset(key for key in keys if key)
+        return self._by_host[host]
+
+    def list_hsms(self, host: str, options: Mapping[str, object]) -> set[str]:
+        """Return the shared HSMs that a task may use on a host: all of the host's, if its options name any token."""
+        if not _names_token(options, _MAX_DEPTH):
+            return set()
+        keys: set[SharedKey | None] = set(self.read(host))
+        for value in options.values():
+            if isinstance(value, list):
+                keys.update(map(read_item, value))
+        return {key.hsm for key in keys if key}
+
+    def _read_items(self, host: str) -> list[dict[str, object]]:
+        variables = self._variables
+        if host != variables.get("inventory_hostname"):
+            if host not in variables.get("groups", {}).get("all", ()):
+                return []
+            _name, variables, _own = next(iterate_host_variables([host], variables))
+        if "keyops_keys" not in variables:
+            return []
+        try:
+            return VariableScope(self._templar, variables).read_items("keyops_keys", ("key", "shared_hsm"))
+        except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
+            return []
+
+
+def _names_token(value: object, depth: int) -> bool:
+    """Return whether a value has a location in a store that hosts can share, within this many levels."""
+    if isinstance(value, str):
+        return KeyLocation.parse(value).capabilities.can_be_shared_by_hosts
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    return depth > 0 and isinstance(value, list) and any(_names_token(member, depth - 1) for member in value)
+
+
+@contextmanager
+def hold(names: Collection[str], check_mode: bool) -> Iterator[None]:
+    """Hold the lock of each of these HSMs; blocks may be nested. Check mode locks only within its own run.
+
+    Raises:
+        TokenError: Another task holds a lock for too long.
+        FileError: The controller's state directory cannot be used.
+    """
+    if not names:
+        yield
+        return
+    directory = C.DEFAULT_LOCAL_TMP if check_mode else known_heads.get_state_directory()
+    with file_locks.hold(str(directory), names, _TIMEOUT, _build_timeout_error, prefix="hsm-"):
+        yield
+
+
+def _build_timeout_error(name: str, holder: str) -> TokenError:
+    remedy = offer("Run again when it has finished", "repeat")
+    return TokenError(f"another task on the controller uses the HSM {escape_controls(name)}: {holder}. {remedy}")
