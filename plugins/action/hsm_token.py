@@ -6,14 +6,13 @@
 
 from __future__ import annotations
 
-from typing import Any, cast
+from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_token import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.hsm_token import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.hsm_token import is_guarded, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.hsm_token import run
 
 
 class ActionModule(LifecycleAction):
@@ -29,6 +28,6 @@ class ActionModule(LifecycleAction):
     def _validate_options(self) -> dict[str, Any]:
         """Return the options, without a vault that the task does not need: it may come from ``module_defaults``."""
         params = super()._validate_options()
-        if not is_guarded(cast(Options, params)):
+        if params["protected_keys"] is None:
             params["vault"] = None
         return params

@@ -229,7 +229,8 @@ options:
         default: false
       lost:
         description:
-          - What to do if the key is missing but O(vault) has an archived key for this location.
+          - What to do if the key is missing but O(vault) has an archived key for this location, or knows that a
+            token had a key with O(keys[].usage=certificate_signing) there.
           - V(fail) does not generate a replacement. The task processes the other keys, then fails with the error class
             C(KeyLost) and shows the command that requests recovery.
           - V(replace) generates a new key and logs an event, as does O(keys[].regenerate=always). Data encrypted to the

@@ -63,6 +63,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 
@@ -109,9 +110,11 @@ def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any],
     """
     revisions = [revision for revision in row["revisions"] if revision["host"] == host]
     locations = [KeyLocation.parse(revision["place"]).declared_key for revision in revisions]
-    if locations and normalize_location(locations[-1]) in declared and not _PKCS12.search(locations[-1]):
+    if not locations or _PKCS12.search(locations[-1]):
+        return None
+    if normalize_location(locations[-1]) in declared:
         return locations[-1]
-    return None
+    return spellings.choose(locations[-1], declared)
 
 
 class FilterModule:

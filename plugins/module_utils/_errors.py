@@ -132,7 +132,7 @@ class KeyNotFound(HostError):
 
 
 class KeyLost(KeyNotFound):
-    """There is no key at this reference, but the vault has an archived key for it."""
+    """There is no key at this reference, but it had an archived key, or a CA's key on a token."""
 
 
 class ImportIncomplete(HostError):

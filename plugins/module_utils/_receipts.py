@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 _FORMAT_V1 = "keyops-receipt/1"
@@ -110,24 +111,33 @@ def normalize_location(key: str) -> str:
     return KeyLocation.parse(key).normal_form
 
 
-def find_expected_keys(receipts: Iterable[Receipt], keys: Sequence[str]) -> dict[str, str]:
-    """Map each path or URI in ``keys``, and each age identity there, to the key ID that its receipt records."""
+def map_locations(receipts: Iterable[Receipt]) -> dict[str, str]:
+    """Return the ID of the key that was last archived from each location, as the receipts spell it."""
     oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
-    key_ids = {receipt.place: receipt.key_id for receipt in oldest_first if receipt.place}
+    return {receipt.place: receipt.key_id for receipt in oldest_first if receipt.place}
+
+
+def find_expected_keys(receipts: Iterable[Receipt], keys: Sequence[str], others: Iterable[str] = ()) -> dict[str, str]:
+    """Map each path or URI in ``keys``, and each age identity there, to the key ID that its receipt records.
+
+    ``others`` has the host's other declared locations, whose receipts are not those of ``keys``.
+    """
+    key_ids = map_locations(receipts)
+    matches = spellings.match([*keys, *others], key_ids)
 
     expected = age_locations.select(key_ids, {normalize_location(key) for key in keys})
     for key in keys:
-        if key and normalize_location(key) in key_ids:
-            expected[key] = key_ids[normalize_location(key)]
+        if key in matches:
+            expected[key] = key_ids[matches[key]]
     return expected
 
 
-def read_expected_keys(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
+def read_expected_keys(state_dir: str, keys: Sequence[str], others: Iterable[str] = ()) -> dict[str, str]:
     """Map each path or URI in ``keys`` to the ID of the key last archived from there, by the host's receipts."""
     if not keys:
         return {}
     receipts, _problems = read_all(state_dir)
-    return find_expected_keys(receipts, keys)
+    return find_expected_keys(receipts, keys, others)
 
 
 def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_m
     MatchReply,
     MatchRequest,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
@@ -51,7 +52,7 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
 def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> MatchReply:
     """Return the log events that the compared receipts name; none if one of them is for an archive in the request."""
     state_dir = _receipts.choose_state_dir(state_dir_option)
-    locations = None if request["locations"] is None else set(request["locations"])
+    locations = None if request["locations"] is None else set(map(identify_location, request["locations"]))
     matching = []
     for key_id, sealed_keys in request["archives"].items():
         receipt = _find_receipt(state_dir, key_id, sealed_keys)
@@ -67,11 +68,16 @@ def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> Mat
     return MatchReply(unmatched_heads=[] if matching else _list_heads(receipts), are_of_task=False)
 
 
+def identify_location(location: str) -> str:
+    """Return the value by which a stored location is compared with those of a task."""
+    return KeyLocation.parse(age_locations.get_file(location)).identity
+
+
 def _select_of_task(receipts: Iterable[Receipt], locations: Collection[str] | None) -> list[Receipt]:
     """Return the receipts of these locations. One of version 1 has no location, and may belong to any."""
     selected = []
     for receipt in receipts:
-        if locations is None or receipt.place is None or age_locations.get_file(receipt.place) in locations:
+        if locations is None or receipt.place is None or identify_location(receipt.place) in locations:
             selected.append(receipt)
     return selected
 

@@ -151,6 +151,7 @@ options:
         description:
           - Keys whose successors, predecessors and copies must be found. Their directories are added to
             O(search.paths), and their passphrases to O(search.passphrases).
+          - For a key on a token that is also in O(keys), all keys on that token are reported.
           - These directories need not exist, so with this option O(search.missing_paths=fail) acts like V(tell).
           - You can pass C(keyops_keys). The other options of its items are ignored.
         type: list

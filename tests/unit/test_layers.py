@@ -34,7 +34,7 @@ HOST_LAYERS = [
     ["_formats"],
     ["_fs"],
     ["_tokens"],
-    ["_stores.capabilities", "_stores.location", "_stores.batches"],
+    ["_stores.capabilities", "_stores.location", "_stores.spellings", "_stores.batches"],
     ["_receipts", "_exports"],
     ["_keys", "_statements"],
     ["_usage", "_sealing", "_disks"],

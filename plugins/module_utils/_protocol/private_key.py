@@ -89,8 +89,10 @@ class UnconfirmedRemoval(TypedDict):
 class ProvisionRequest(TypedDict, total=False):
     """The relay to the host for the default step and for ``confirmed``."""
 
-    #: The key references at which the vault expects an archived key. With it, the reply has ``certificates``.
+    #: The key references at which a missing key is lost. With it, the reply has ``certificates``.
     belongs: list[str]
+    #: The locations on tokens that the host declares in addition to the task's, if the task has only some of its keys.
+    others: list[str]
     #: Allow the reply ``unlocated``.
     locate: bool
     #: Only predict a change, so that the controller can compare it with a policy.

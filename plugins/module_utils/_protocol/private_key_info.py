@@ -58,7 +58,7 @@ class PassphraseItem(TypedDict):
 
 
 class NearKeyItem(ExistingKeyItem):
-    """An item of ``search.near_keys``, which only the controller reads."""
+    """An item of ``search.near_keys``. The host gets only those that are not in files."""
 
     rotation_dir: str | None
 

@@ -25,6 +25,8 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     """Read an item's key in use, its successor and its pending switch."""
     pending = rotation_files.read_pending_switch(state_dir, normalize(item["key"]))
     current, successor = store.inspect_rotation(item, pending)
+    if pending and not pending.concerns(normalize(item["key"]), [current.facts.key_id] if current else []):
+        pending = None
     rotation = Rotation(item, current, successor, pending)
     if successor is None:
         return rotation

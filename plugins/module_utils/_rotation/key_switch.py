@@ -91,7 +91,8 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
     if pending is None:
         if rotation.current is None or rotation.successor is None or rotation.problem:
             return _build_unchanged_row(rotation)
-        pending = PendingSwitch(rotation.location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
+        location = rotation.pending_switch.key if rotation.pending_switch else rotation.location
+        pending = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
         warnings += rotation_certificates.convert_successor(item, pending.key_id)  # 1
         warnings += store.prepare_successor(rotation, rotation.current, rotation.successor)
         rotation_certificates.copy_attributes_to_successor(item)

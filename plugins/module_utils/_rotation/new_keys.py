@@ -24,7 +24,7 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
     if not missing:
         return []
 
-    lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in missing])
+    lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in checks])
     # Generating a key creates its directory, which may be the parent of another file's directory.
     key_directories = {os.path.dirname(check["key"]) for check in missing}
     held = []

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
 
 _FORMAT = "keyops-replaced/1"
 _FIELDS = {"key": str, "replaced": list}
@@ -30,9 +30,23 @@ _ENTRY_FIELDS = {"key_id": str, "since": str}
 def read(state_dir: str, path: str) -> dict[str, str]:
     """Return, by key ID, the UTC time at which a rotation replaced each earlier key at this path.
 
+    The files of all spellings of the location count. An entry of another token with the same label does no harm, since
+    it names a key that this one lacks.
+
     Raises:
-        StateError: The state file is damaged.
+        StateError: A state file is damaged.
     """
+    replacement_times = {}
+    for spelling in _list_spellings(state_dir, path):
+        replacement_times.update(_read_file(state_dir, spelling))
+    return replacement_times
+
+
+def _list_spellings(state_dir: str, path: str) -> list[str]:
+    return [*state_files.list_other_spellings(os.path.join(state_dir, "replaced"), path), path]
+
+
+def _read_file(state_dir: str, path: str) -> dict[str, str]:
     state_path = get_state_file_path(state_dir, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
@@ -69,10 +83,11 @@ def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> Non
 
 def discard(state_dir: str, path: str, key_id: str) -> None:
     """Forget that the key ``key_id`` was replaced, because it is in use again."""
-    replacement_times = read(state_dir, path)
-    if key_id in replacement_times:
-        del replacement_times[key_id]
-        _write(state_dir, path, replacement_times)
+    for spelling in _list_spellings(state_dir, path):
+        replacement_times = _read_file(state_dir, spelling)
+        if key_id in replacement_times:
+            del replacement_times[key_id]
+            _write(state_dir, spelling, replacement_times)
 
 
 def _write(state_dir: str, path: str, replacement_times: dict[str, str]) -> None:
@@ -87,4 +102,4 @@ def _write(state_dir: str, path: str, replacement_times: dict[str, str]) -> None
 
 def get_state_file_path(state_dir: str, path: str) -> str:
     """Return the path of the JSON file that lists the keys that rotations have replaced at ``path``."""
-    return os.path.join(state_dir, "replaced", rotation_files.build_state_file_name(path))
+    return state_files.build_path(os.path.join(state_dir, "replaced"), path)

@@ -16,11 +16,10 @@ Each key has a file name at all times. Each step can be repeated.
 from __future__ import annotations
 
 import datetime
-import hashlib
 import os
 import re
 import stat
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from typing import Any, Literal, TypedDict
@@ -35,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonica
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     build_predecessor_name,
     build_rotation_base,
@@ -71,6 +71,10 @@ class PendingSwitch:
     key: str
     key_id: str
     old_key_id: str
+
+    def concerns(self, location: str, key_ids: Collection[str]) -> bool:
+        """Return whether this is the switch of the keys at a location, and not on another token with the same label."""
+        return self.key == location or self.key_id in key_ids or self.old_key_id in key_ids
 
 
 def is_successor_name(path: str) -> bool:
@@ -161,9 +165,12 @@ def read_modification_time(path: str) -> str:
 def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
     """Return the record of an unfinished activation of a new key at this path, or None.
 
+    The record may have another spelling of the location; see ``PendingSwitch.concerns``.
+
     Raises:
         StateError: The state file is damaged.
     """
+    path = state_files.find_spelling(os.path.join(state_dir, "rotations"), path)
     state_path = get_pending_switch_path(state_dir, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
@@ -266,12 +273,6 @@ def _lstat_in_directory(name: str, directory: int) -> os.stat_result:
     return os.stat(name, dir_fd=directory, follow_symlinks=False)
 
 
-def build_state_file_name(path: str) -> str:
-    """Return the name of a state file about the key at this path."""
-    digest = hashlib.sha256(os.fsencode(path)).hexdigest()
-    return f"{digest[:32]}.json"
-
-
 def get_pending_switch_path(state_dir: str, path: str) -> str:
     """Return the path of the file which records that a rotation is activating a new key at this path."""
-    return os.path.join(state_dir, "rotations", build_state_file_name(path))
+    return state_files.build_path(os.path.join(state_dir, "rotations"), path)

@@ -60,7 +60,7 @@ def build_inspection_reply(
     histories = [
         item["key"] for item in task.params["keys"] if KeyLocation.of_item(item).capabilities.holds_key_history
     ]
-    receipted = _receipts.read_expected_keys(state_dir, missing + histories)
+    receipted = _receipts.read_expected_keys(state_dir, missing + histories, [row["key"] for row in rows])
 
     replaced_ids: list[str] = []
     if cast(_InfoOptions, task.params).get("key_ids"):

@@ -8,12 +8,12 @@ from __future__ import annotations
 import glob
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import build_state_file_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
 
 _FORMAT = "keyops-served/2"
 _FIRST_FORMAT = "keyops-served/1"
@@ -46,7 +46,7 @@ def compute_version(key_id: str, certificates: Sequence[bytes]) -> str:
 
 def read(state_dir: str, location: str) -> ServedNote | None:
     """Return the note of the key at this path or URI, or None; raise StateError if it is damaged."""
-    return _read_file(_build_path(state_dir, location))
+    return _read_file(_build_path(state_dir, _find_spelling(state_dir, location)))
 
 
 def list_awaited_services(state_dir: str) -> set[str]:
@@ -84,7 +84,19 @@ def _parse(content: bytes) -> ServedNote:
 
 
 def write(state_dir: str, location: str, note: ServedNote) -> None:
-    """Store the note of the key at this path or URI durably."""
+    """Store the note of the key at this path or URI durably.
+
+    A note under another spelling stays, since it may be that of another token with the same label. The new note takes
+    over the services that it awaits.
+    """
+    former_location = _find_spelling(state_dir, location)
+    former = read(state_dir, former_location) if former_location != location else None
+    _write_file(state_dir, location, note)
+    if former and former.running:
+        _write_file(state_dir, former_location, replace(former, running=()))
+
+
+def _write_file(state_dir: str, location: str, note: ServedNote) -> None:
     stored = {
         "format": _FORMAT,
         "key": location,
@@ -99,4 +111,8 @@ def write(state_dir: str, location: str, note: ServedNote) -> None:
 
 
 def _build_path(state_dir: str, location: str) -> str:
-    return os.path.join(state_dir, "served", build_state_file_name(location))
+    return state_files.build_path(os.path.join(state_dir, "served"), location)
+
+
+def _find_spelling(state_dir: str, location: str) -> str:
+    return state_files.find_spelling(os.path.join(state_dir, "served"), location)

@@ -70,6 +70,10 @@ class StoreKind:
         """Return the part of ``identify`` that names the store. By default, a host has one store of each kind."""
         return f"{self.name}:"
 
+    def list_hints(self, text: str) -> tuple[object, ...]:
+        """Return what a location states in addition to its identity, with the most distinctive value first."""
+        return ()
+
     def get_file(self, text: str) -> str | None:
         """Return the path of the file that holds the key, or None if no file does."""
         return None
@@ -173,6 +177,17 @@ class _Tokens(StoreKind):
     def identify_store(self, text: str) -> str:
         return self.identify(text).partition(";")[0]
 
+    def list_hints(self, text: str) -> tuple[object, ...]:
+        # Not at the top: key files need no token code.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+
+        try:
+            key = uri.parse(text)
+        except KeyReferenceError:
+            return ()
+        library_name = os.path.basename(key.module_path or "")
+        return (key.module_path, key.serial, library_name, key.manufacturer, key.model, key.object_id, key.pin_file)
+
     def get_name(self, text: str) -> str:
         label = self._LABEL.match(text)
         return unquote(label[1]) if label else ""
@@ -273,6 +288,11 @@ class KeyLocation:
     def store_identity(self) -> str:
         """The same for the store that holds the key. The location may also be that of a token, without a key."""
         return self.kind.identify_store(self.text)
+
+    @property
+    def hints(self) -> tuple[object, ...]:
+        """What else the location states. It distinguishes locations that have the same identity (spellings.py)."""
+        return self.kind.list_hints(self.text)
 
     @property
     def file(self) -> str | None:

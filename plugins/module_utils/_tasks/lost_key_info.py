@@ -40,7 +40,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
             )
 
     key_locations = task.read_relay(protocol.INSPECT)
-    receipted = _receipts.read_expected_keys(state_dir, key_locations)
+    receipted = _receipts.read_expected_keys(state_dir, key_locations, [item["key"] for item in task.params["keys"]])
     relay = protocol.InspectReply(requests=unexpired, receipted=receipted)
     return FlowResult(False, rows, relay=relay, warnings=warnings)
 

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import (
     StoreContext,
     group_by_kind,
@@ -90,7 +91,8 @@ def _provision(
     warnings: list[str] = []
     if missing:
         receipts, warnings = _receipts.read_all(state_dir)
-    receipted = _receipts.find_expected_keys(receipts, missing)
+    declared = [*(spec.key for spec in specs), *request.get("others", ())]
+    receipted = _receipts.find_expected_keys(receipts, missing, declared)
     expected_locations.update(receipted)
 
     decisions = []
@@ -124,7 +126,7 @@ def _provision(
         applied = _apply_decisions(decisions, stores)  # 5
         proofs = _list_new_proofs(applied)
         outcomes = [key_report.report_applied(decision, key) for decision, key in applied]  # 6
-        _release_receipts(decisions, receipts, state_dir)
+        _release_receipts(decisions, receipts, declared, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
     for store in stores.values():
         warnings += store.list_generation_warnings()
@@ -173,7 +175,9 @@ def _ask_for_locations(
     return {"unlocated": unlocated} if unlocated else None
 
 
-def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Receipt], state_dir: str) -> None:
+def _release_receipts(
+    decisions: Sequence[PlannedAction], receipts: Sequence[Receipt], declared: Sequence[str], state_dir: str
+) -> None:
     """Clear the path in the host's notes of archived keys that were removed or replaced, lest they count as lost.
 
     Removing a copy at another location changes no note.
@@ -183,7 +187,8 @@ def _release_receipts(decisions: Sequence[PlannedAction], receipts: Sequence[Rec
     if destroyed_ids:
         receipts, _warnings = _receipts.read_all(state_dir)
 
-    locations = {_receipts.normalize_location(decision.spec.key) for decision in freed}
+    matches = spellings.match(declared, _receipts.map_locations(receipts))
+    locations = {matches[decision.spec.key] for decision in freed if decision.spec.key in matches}
     moves = []
     for receipt in receipts:
         if receipt.place in locations or (receipt.place is None and receipt.key_id in destroyed_ids):

@@ -77,10 +77,12 @@ def _inspect_keys(
     """Return the keys of all stores, and those that the search has found."""
     items = task.params["keys"]
     tokens = task.params.get("tokens") or []
+    search = task.params["search"]
+    near_keys = {item["key"] for item in search.get("near_keys") or ()} if search else set()
     by_kind = {}
     with contextlib.ExitStack() as stack:
         for kind, group in openers.group_items(items, tokens).items():
-            store = openers.open_store(kind, StoreContext(group, state_dir, task.check_mode, stack), tokens)
+            store = openers.open_store(kind, StoreContext(group, state_dir, task.check_mode, stack), tokens, near_keys)
             by_kind[kind] = store.inspect_keys(group, with_kept_keys=searched is not None)
     return key_listing.combine(items, by_kind, searched.inventory.keys if searched else (), state_dir)
 

@@ -44,6 +44,7 @@ class ControllerTask(Generic[OptionsT_co]):
         playbook_dir: The playbook's directory, in which a CA's files may be.
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
         expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
+        other_locations: If a task runs a module for only some of its keys, the locations of its other keys on tokens.
     """
 
     params: OptionsT_co = field(repr=False)
@@ -64,6 +65,7 @@ class ControllerTask(Generic[OptionsT_co]):
     playbook_dir: str = ""
     lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
+    other_locations: Sequence[str] = ()
 
     def call(
         self,

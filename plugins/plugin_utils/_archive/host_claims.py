@@ -13,7 +13,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, normalize
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -81,7 +81,7 @@ def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
             locations.append(revision.place)
 
     for location in filter(None, locations):
-        if location == key or _is_successor(location, key) or _is_successor(key, location):
+        if _identify(location) == _identify(key) or _is_successor(location, key) or _is_successor(key, location):
             return True
     return False
 
@@ -89,4 +89,9 @@ def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
 def _is_successor(location: str, key: str) -> bool:
     """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
     rotation_dirs = (None, os.path.dirname(location))
-    return any(KeyLocation.parse(key).locate_successor(directory) == normalize(location) for directory in rotation_dirs)
+    successors = [KeyLocation.parse(key).locate_successor(directory) for directory in rotation_dirs]
+    return _identify(location) in map(_identify, successors)
+
+
+def _identify(location: str) -> str:
+    return KeyLocation.parse(location).identity

@@ -197,7 +197,7 @@ def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
     if not latest:
         return {}
 
-    removed = _find_removed_keys(vault)
+    removed = find_removed_keys(vault)
     expected_by_host: dict[str, KeyIdsByLocation] = {}
     for (host, location), revision in sorted(latest.items()):
         if (host, revision.key_id) not in removed:
@@ -205,7 +205,7 @@ def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
     return expected_by_host
 
 
-def _find_removed_keys(vault: Vault) -> set[tuple[str, str]]:
+def find_removed_keys(vault: Vault) -> set[tuple[str, str]]:
     """Return the host and key ID of each key that the module private_key has removed, according to the event log."""
     removed = set()
     for event in event_log.verify(vault).events:

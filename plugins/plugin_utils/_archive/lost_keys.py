@@ -15,8 +15,8 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonica
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -76,17 +77,19 @@ class ExpectedKeys:
         on_host: The key IDs at all locations of the host, by normalized key reference.
         in_task: The key IDs at the task's own locations, by key reference as the task spells it. An age identity
             file stands for the locations of all its identities.
+        noted_at: By the task's key reference, its spelling in ``on_host``.
     """
 
     on_host: Mapping[str, str] = field(repr=False)
     in_task: Mapping[str, str]
+    noted_at: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     def merge_receipts(self, expected_by_receipts: Mapping[str, str]) -> ExpectedKeys:
         """Return a copy that also expects the keys which the host's own archive receipts name but the vault does not.
 
         ``expected_by_receipts`` has their key IDs by path or PKCS#11 URI.
         """
-        return ExpectedKeys(self.on_host, {**expected_by_receipts, **self.in_task})
+        return replace(self, in_task={**expected_by_receipts, **self.in_task})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """Return, by path or PKCS#11 URI, the IDs of the archived keys that a module's ``results`` report as lost."""
@@ -112,7 +115,7 @@ def read_expected_by_receipts(reply: AnyHostReply) -> dict[str, str]:
         return {key: check_digest(key_id) for key, key_id in key_ids.items()}
 
 
-def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
+def locate_v1_receipts(vault: Vault, host: str, items: Sequence[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
     """Return the IDs of a host's archived keys by path or PKCS#11 URI, where the host only knows their IDs.
 
     A host keeps a receipt file for each key that it has archived, but receipts of format version 1 name no location.
@@ -138,9 +141,10 @@ def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], rep
             if key_id in usages:
                 recorded_by_location[location] = key_id
 
+    noted_at = spellings.match([item["key"] for item in items], recorded_by_location)
     matches = {}
     for item in items:
-        matching_id = recorded_by_location.get(location_notes.normalize(item["key"]))
+        matching_id = recorded_by_location.get(noted_at.get(item["key"], ""))
         if not matching_id:
             matching_id = unrecorded_by_usage.get(item["usage"])
         if matching_id:
@@ -167,23 +171,24 @@ def _read_string_mapping(reply: AnyHostReply, name: str) -> dict[str, str]:
 
 
 def find_expected_keys(
-    vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None
+    vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None, others: Iterable[str] = ()
 ) -> ExpectedKeys:
     """Return the archived keys that the vault expects on a host, and at the paths or URIs in ``keys`` in particular.
 
     Args:
         expected: The result of ``location_notes.find_expected`` for the host, if the caller already has it.
+        others: The host's other declared locations, whose keys are not those of ``keys``.
     """
     if expected is None:
         expected = location_notes.find_expected(vault, host)
 
     keys = list(keys)
     key_ids = age_locations.select(expected, {location_notes.normalize(key) for key in keys})
+    noted_at = spellings.match([*keys, *others], expected)
     for key in keys:
-        key_id = expected.get(location_notes.normalize(key))
-        if key_id:
-            key_ids[key] = key_id
-    return ExpectedKeys(expected, key_ids)
+        if key in noted_at:
+            key_ids[key] = expected[noted_at[key]]
+    return ExpectedKeys(expected, key_ids, noted_at)
 
 
 def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> list[str]:
@@ -191,15 +196,25 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
 
     Only differences from ``previous`` are written. Return a warning if the vault credential may not write them.
     """
+    changes = dict(keys)
+    for location, key_id in keys.items():
+        noted = previous.noted_at.get(location)
+        if not key_id and noted and noted != location_notes.normalize(location):
+            changes[noted] = ""
     try:
-        location_notes.record_changes(vault, host, keys, previous.on_host)
+        location_notes.record_changes(vault, host, changes, previous.on_host)
     except VaultForbidden:
         return [FORBIDDEN_WARNING]
     return []
 
 
 def require_none(
-    vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: TaskResult
+    vault: Vault | None,
+    host: str,
+    inventory: Sequence[str],
+    lost: Mapping[str, str],
+    result: TaskResult,
+    ca_keys: Collection[str] = (),
 ) -> None:
     """Raise HostFailed with the error class ``KeyLost`` if any archived key is missing from the host.
 
@@ -207,10 +222,28 @@ def require_none(
         inventory: The inventory sources, for the recovery command that the message suggests.
         lost: The IDs of the lost keys, by path or PKCS#11 URI.
         result: The result for the other keys, which the failure includes.
+        ca_keys: The locations of the keys that are lost without being archived (unarchived_keys.py).
     """
-    if lost:
-        message = format_message(vault, host, inventory, lost)
-        raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
+    if not lost:
+        return
+
+    messages = [_describe_lost_ca_key(key, key_id) for key, key_id in lost.items() if key in ca_keys]
+    archived = {key: key_id for key, key_id in lost.items() if key not in ca_keys}
+    if archived:  # last, since it ends in a command
+        messages.append(format_message(vault, host, inventory, archived))
+    message = " ".join(messages)
+    raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
+
+
+def _describe_lost_ca_key(key: str, key_id: str) -> str:
+    """Return the error message for a CA's key that its token no longer has."""
+    attach = offer("Attach the token that has it, and run this again", "correct")
+    start_anew = offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
+    return (
+        f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
+        f"keys were processed. A signing key is never archived. {attach}. If that token is gone for good, "
+        f"{start_anew}, which needs a new CA certificate."
+    )
 
 
 def format_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
@@ -278,9 +311,12 @@ def _format_remedy(
 
 def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool:
     """Return whether the vault expects a key at this location on any of the hosts, so that a request finds it there."""
-    location = location_notes.normalize(key)
     expected_by_host = location_notes.find_expected_by_host(vault, hosts)
-    return any(expected_by_host.get(host, {}).get(location) == key_id for host in hosts)
+    for host in hosts:
+        expected = find_expected_keys(vault, host, [key], expected_by_host.get(host, {}))
+        if expected.in_task.get(key) == key_id:
+            return True
+    return False
 
 
 def _format_request_by_key_id(host: str, inventory: Sequence[str], key: str, record: Record) -> str:

@@ -190,12 +190,12 @@ def find_location(vault: Vault, key_id: str) -> str:
     return str(canonical.loads(entries[key_id])["place"])
 
 
-def iterate_proven(vault: Vault) -> Iterator[SigningKey]:
-    """Yield every entry with a valid proof of possession."""
+def iterate_proven(vault: Vault, host: str | None = None) -> Iterator[SigningKey]:
+    """Yield every entry with a valid proof of possession, or only those of one host. Both read all entries."""
     entry_paths = (path for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1)
     for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
         key_id = _get_key_id(path)
-        if not _has_valid_proof(key_id, content):
+        if host not in (None, _read_claim(content, "host")) or not _has_valid_proof(key_id, content):
             continue
         entry = canonical.loads(content)
         yield SigningKey(

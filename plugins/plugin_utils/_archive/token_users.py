@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
@@ -38,16 +39,25 @@ _USER_FORMAT = "keyops-token-user/1"
 KeyIdsByLocation = dict[str, str]
 
 
-def record(vault: Vault | None, host: str, keys: Mapping[str, str]) -> None:
-    """Note which key a host has at each of these locations that is on a token. Only changes are written."""
-    changes = {location: key_id for location, key_id in keys.items() if _is_tracked(location)}
+def record(vault: Vault | None, host: str, keys: Mapping[str, str], others: Iterable[str] = ()) -> None:
+    """Note which key a host has at each of these locations that is on a token. Only changes are written.
+
+    ``others`` has the host's other declared locations, whose entries are not those of ``keys``.
+    """
+    changes = {location: key_id for location, key_id in keys.items() if is_tracked(location)}
     if vault is None or isinstance(vault, EmptyVault) or not changes:
         return
+
+    declared = [*changes, *others]
 
     def revise(table: journal.Table) -> journal.Entries:
         known = _parse_table(table)
         new_ids = {key_id for key_id in changes.values() if key_id}.difference(known.values())
         _add_user(vault, host, new_ids)
+        for location, recorded in spellings.match(declared, known).items():
+            # An entry with another key may be that of a second token with this label.
+            if changes.get(location) in ("", known[recorded]):
+                del known[recorded]
         return {location: {"key_id": key_id} for location, key_id in (known | changes).items()}
 
     journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
@@ -93,7 +103,7 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
 
         # No later note withdraws these, so they do not count after a rotation or a rebuild.
         earlier = _list_unrecorded(registered.get(host, {}), recorded[host])
-        earlier |= _list_unrecorded(_list_certified(observed[host]), recorded[host])
+        earlier |= _list_unrecorded(list_certified(observed[host]), recorded[host])
         if not recorded[host] and not observed[host]:  # its locations are unknown, but a signing key stays on its token
             earlier.update(key_id for key_id in signing_ids if (key_id, host) in certified)
         if states[host].state != host_states.REBUILT:
@@ -109,17 +119,19 @@ def can_be_shared(location: str) -> bool:
     return KeyLocation.parse(location).capabilities.can_be_shared_by_hosts
 
 
-def _is_tracked(location: str) -> bool:
+def is_tracked(location: str) -> bool:
     """Return whether hosts may share a key location, and it is not that of a successor."""
     return can_be_shared(location) and not KeyLocation.parse(location).is_successor
 
 
 def _list_unrecorded(keys: Mapping[str, str], recorded: Collection[str]) -> set[str]:
     """Return the IDs of those keys on tokens whose locations are not in a host's journal."""
-    return {key_id for location, key_id in keys.items() if _is_tracked(location) and location not in recorded}
+    matches = spellings.match(keys, recorded)
+    return {key_id for location, key_id in keys.items() if is_tracked(location) and location not in matches}
 
 
-def _list_certified(observed: observed_keys.ObservedKeys) -> KeyIdsByLocation:
+def list_certified(observed: observed_keys.ObservedKeys) -> KeyIdsByLocation:
+    """Return the IDs of the keys whose certificates a run has seen on a host."""
     return {location: key.certificate.key_id for location, key in observed.items() if key.certificate}
 
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_m
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.module_utils._vault_match import identify_location
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     SendStep,
@@ -83,8 +84,8 @@ class VaultGuard:
         """
         expected = location_notes.find_expected(vault, self._host)
         self._unchecked_vault = vault
-        locations = set(self._locations or ())
-        of_task = [key_id for key, key_id in expected.items() if age_locations.get_file(key) in locations]
+        locations = set(map(identify_location, self._locations or ()))
+        of_task = [key_id for key, key_id in expected.items() if identify_location(key) in locations]
         sampled_key_ids = (of_task or list(expected.values()))[-1:]
         self._archives = _sample_archives(vault, sampled_key_ids)
         return expected

@@ -25,6 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes
@@ -166,10 +168,18 @@ def _explain_failure(host: str, error: VaultError) -> str:
     return f"the status may be out of date for {host} until the playbook rotate records its certificates: {error}"
 
 
-def forget(vault: Vault | None, host: str, removed: Collection[str]) -> list[str]:
-    """Record that keys were removed on purpose, and return warnings."""
+def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
+    """Move the entries of the declared keys that were recorded under another spelling of their locations."""
+    outside_files = [location for location in declared if KeyLocation.parse(location).file is None]
+    for location, recorded in spellings.match(outside_files, keys).items():
+        keys[location] = keys.pop(recorded)
+
+
+def forget(vault: Vault | None, host: str, removed: Collection[str], declared: Collection[str] = ()) -> list[str]:
+    """Record that some of the ``declared`` keys were removed on purpose, and return warnings."""
 
     def change(keys: ObservedKeys) -> None:
+        respell(keys, declared)
         for key in removed:
             keys.pop(key, None)
 
@@ -180,6 +190,7 @@ def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, 
     """Record the PEM certificates that were installed for recorded keys, and return warnings."""
 
     def change(keys: ObservedKeys) -> None:
+        respell(keys, texts)
         for key in keys.keys() & texts.keys():
             keys[key].certificate = read_certificate(texts[key])
             keys[key].is_pending = keys[key].has_services

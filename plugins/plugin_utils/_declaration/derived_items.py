@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, choose_outgoing_usage
@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotatio
     RotationPaths,
     build_base_path,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
     build_successor_name,
@@ -69,31 +70,28 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
 
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
     """
-    if location not in items and KeyLocation.parse(location).file is None:
-        # A recovery request has the scheme in lower case, and an item need not.
-        items = {KeyLocation.parse(key).with_lower_case_scheme: item for key, item in items.items()}
     item = find_item(location, items)
-    if _get_declared_location(location) in items:
+    if _get_declared_location(location, items) in items:
         return item
     return select_protection(item)
 
 
 def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the item of the key that is at a location, or whose successor or predecessor is; or no options."""
-    location = _get_declared_location(location)
+    location = _get_declared_location(location, items)
     if location in items:
         return items[location]
     base = KeyLocation.parse(location).without_rotation_suffix
     if base == location:
         return {}
     if KeyLocation.parse(base).file is None:  # no other token or library may get an item's PIN
-        return items.get(base, {})
+        return items.get(_get_declared_location(base, items), {})
     return items.get(base) or _find_by_base_path(base, items.values())
 
 
-def _get_declared_location(location: str) -> str:
-    """Return a location as an item's ``key`` has it, without any suffix that selects one key of a file."""
-    return KeyLocation.parse(location).file or location
+def _get_declared_location(location: str, declared: Collection[str]) -> str:
+    """Return a location as an item's ``key`` has it: in its spelling, without a suffix that selects a file's key."""
+    return KeyLocation.parse(location).file or spellings.find_equivalent(location, declared) or location
 
 
 def build_request_item(row: Mapping[str, Any], items: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:

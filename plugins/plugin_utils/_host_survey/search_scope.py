@@ -47,7 +47,7 @@ def _drop_members(items: object, names: Collection[str]) -> object:
 
 
 def resolve(search: SearchOptions) -> SearchOptions:
-    """Return the option ``search`` for the host, with directories and passphrases instead of ``near_keys``."""
+    """Return the option ``search`` for the host, with directories and passphrases for the files in ``near_keys``."""
     items = search.get("near_keys")
     if items is None:
         return search
@@ -64,7 +64,7 @@ def resolve(search: SearchOptions) -> SearchOptions:
             passphrases.append(item["passphrase"])
 
     resolved = search.copy()
-    resolved["near_keys"] = None
+    resolved["near_keys"] = [item for item in items if KeyLocation.parse(item["key"]).file is None]
     resolved["paths"] = list(dict.fromkeys(paths))
     resolved["passphrases"] = [{"passphrase": passphrase} for passphrase in dict.fromkeys(passphrases)]
     if search["missing_paths"] == "fail":

@@ -107,13 +107,16 @@ def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
 
 def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[str]:
     """Yield one step for the copies that have a file to themselves, and one for each whose file must be kept."""
-    whole_files = [key for key in keys if not key.may_share_file]
+    whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
     if whole_files:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
         yield f"{remove}, or add it to keyops_keys, and run this again."
 
     for key in keys:
-        if key.may_share_file:
+        if not key.is_in_file:
+            text = f"Remove {_join([key])} with its token's tools, or with provision and an item with state: absent"
+            yield f"{offer(text, 'remove_file', host=key.host, path=key.path)}. Then run this again."
+        elif key.may_share_file:
             name = "the key" if key.part is None else f"key number {key.part}"
             text = f"Replace or delete only {name} in {key.host}:{key.path}, and keep the rest of that file"
             yield f"{offer(text, 'investigate', key_id=key.key_id)}. Then run this again."

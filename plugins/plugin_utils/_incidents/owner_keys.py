@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import Certificate
@@ -46,7 +47,7 @@ class KnownKeys:
                 statements[note.key_id, note.host] = note
 
         self.latest: dict[str, Ownership] = {}
-        self._key_ids_by_location: dict[tuple[str, str], list[str]] = {}
+        self._key_ids_by_host: dict[str, dict[str, list[str]]] = {}
         for statement in sorted(statements.values(), key=lambda statement: (statement.created, statement.location)):
             self.latest[statement.key_id] = statement
             self._add_location(statement)
@@ -70,14 +71,16 @@ class KnownKeys:
     def _add_location(self, statement: Ownership) -> None:
         """Add a successor to the keys at its location. Any other key replaces them: a station reuses its paths."""
         location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
-        key_ids = self._key_ids_by_location.setdefault((statement.host, location), [])
+        key_ids = self._key_ids_by_host.setdefault(statement.host, {}).setdefault(location, [])
         if location == statement.location:
             key_ids.clear()
         key_ids.append(statement.key_id)
 
     def list_keys_of(self, item: OwnedItem) -> list[str]:
         """Return the IDs of the latest key at an item's location and of its successors, oldest first."""
-        return self._key_ids_by_location.get((item.host, item.location), [])
+        on_host = self._key_ids_by_host.get(item.host, {})
+        location = item.location if item.location in on_host else spellings.choose(item.location, on_host)
+        return on_host[location] if location else []
 
 
 @dataclass

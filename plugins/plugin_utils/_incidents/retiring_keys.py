@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     reject_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -68,7 +69,7 @@ class KeyToRemove:
         location = self.key.path
         if self.key.key_id and self.key.container == AGE:  # the released result names an identity, not its file
             location = age_locations.locate(location, self.key.key_id)
-        elif self.key.belongs_to == self.declared.path:
+        elif self.key.belongs_to == self.declared.path or KeyLocation.parse(location).needs_pin:
             location = KeyLocation.parse(location).kind.with_access_of(location, self.declared.path)
         old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
@@ -162,12 +163,20 @@ def _find_origin(
     if key.key_id not in host_key_ids or key.container == "pkcs12":
         return None
     for candidate in declared_keys:
-        if candidate.key_id == key.key_id or candidate.path == key.belongs_to:
+        if candidate.path == key.belongs_to or (candidate.key_id == key.key_id and _can_unlock(candidate, key)):
             return candidate
     if not KeyLocation.parse(key.path).needs_pin:
         return key
     # Only an item has the PIN. It still does if its own key is missing.
     return ObservedKey(key.host, key.belongs_to, path=key.belongs_to, is_named=True) if key.belongs_to else None
+
+
+def _can_unlock(declared: ObservedKey, key: ObservedKey) -> bool:
+    """Return whether the options of a declared key may be used for a copy of it. A PIN is only for its own token."""
+    if not KeyLocation.parse(key.path).needs_pin:
+        return True
+    store = KeyLocation.parse(declared.path).store_identity
+    return KeyLocation.parse(store).selects(key.path)
 
 
 def _has_name_of_key_in_use(key: ObservedKey) -> bool:
@@ -226,6 +235,14 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
                 f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}"
             )
     return lines
+
+
+def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
+    """Return a line for each banned key that the retirement leaves in place."""
+    key_ids = {key.path: key.key_id for key in found.keys if key.key_id and key.path in staying}
+    banned = bans.find(vault, key_ids.values())
+    paths = [path for path, key_id in key_ids.items() if key_id in banned]
+    return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
 
 
 def describe_volumes(survey: Survey, host: str) -> list[str]:

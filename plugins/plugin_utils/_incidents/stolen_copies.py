@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     AbsentKey,
     Extent,
@@ -43,7 +44,11 @@ class HostCopies:
 
     def may_have_copy_at(self, path: str) -> bool:
         """Return whether the host could not identify, or could not look for, a key at this location."""
-        return any(location.path == path for location in self.unchecked)
+        return spellings.choose(path, [location.path for location in self.unchecked]) is not None
+
+    def uses_at(self, path: str, key_id: str) -> bool:
+        """Return whether this stolen key is in use at this location."""
+        return spellings.choose(path, [key.path for key in self.in_use if key.key_id == key_id]) is not None
 
 
 #: By inventory name.

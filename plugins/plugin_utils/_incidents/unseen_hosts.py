@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -72,5 +73,6 @@ def _list_certified_names(declared: object) -> Iterator[str]:
 
 
 def _shorten(location: str) -> str:
-    """Return a file's name without suffixes, which is the same for a key, its successor and its predecessors."""
-    return os.path.basename(location).partition(".")[0]
+    """Return a file's name or a label without suffixes: the same for a key, its successor and its predecessors."""
+    name = KeyLocation.parse(location).kind.get_name(location)
+    return os.path.basename(name).partition(".")[0]

@@ -71,6 +71,7 @@ class HostPass:
 
     Attributes:
         items: By module, its option ``keys``.
+        locations: Those of all keys to generate, even if they are excluded later.
         stored: By key ID, the digests of the sealed keys that this pass has stored in the vault.
         next_request: What the next call asks of the host in addition to its steps.
         certificates: By key reference, the certificates that the host has returned for ``next_request``.
@@ -86,6 +87,7 @@ class HostPass:
             expected_locations: The paths or PKCS#11 URIs at which the archive expects the host to have a key.
         """
         self.items = dict(items)
+        self.locations: list[str] = [item["key"] for item in items["private_key"]]
         self.stored: dict[str, str] = {}
         self.next_request = BatchRequest(steps=[])
         self.certificates: dict[str, str] = {}

@@ -55,6 +55,7 @@ class PassObservations:
         key_ids = {row["key"]: row["key_id"] for row in self.outcome.steps["generated"].get("results", ())}
         served = {item["key"] for item in self.params["serve"]}
         certified = self._list_certified()
+        observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
         for item in self.params["generate"]:
             key = item["key"]
             if item["state"] != "present" or not item["certificate"] or KeyLocation.parse(key).is_successor:

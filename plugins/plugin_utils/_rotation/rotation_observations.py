@@ -34,6 +34,8 @@ def record(state: RotationState) -> list[str]:
 
 
 def _apply(state: RotationState, keys: ObservedKeys) -> None:
+    known = set(keys)
+    observed_keys.respell(keys, [declared["key"] for declared in state.params["keys"]])
     for key in keys.keys() & state.undeclared.keys():
         text = state.undeclared[key]
         if text is None:
@@ -52,12 +54,11 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
             keys.pop(key, None)
             continue
 
-        was_known = key in keys
         if key not in state.inspections.rows:
             _apply_uninspected(state, key, keys)
         elif outcome != "overtaken":
             _apply_inspection(state, key, keys.setdefault(key, ObservedKey()))
-        if key in keys and not was_known:
+        if key in keys and key not in known:
             new_paths[key] = item["certificate"]
 
     if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory

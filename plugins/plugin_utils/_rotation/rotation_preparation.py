@@ -9,7 +9,7 @@ What can be known beforehand is checked first, in check mode too.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
@@ -147,21 +147,22 @@ def _require(state: RotationState, keys: Collection[str], check: Callable[[], No
             state.progress.fail(key, error)
 
 
-def _correct_locations(state: RotationState, planned: Iterable[PlannedKey]) -> None:
+def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) -> None:
     """Note where the keys are that the vault still expects at a successor's path, so that none is reported as lost.
 
     A run that was killed or overtaken between a switch and its notes leaves that, and so does a restored vault.
     """
     if state.vault is None:
         return
-    expected = lost_keys.find_expected_keys(state.vault, state.host, [], state.expected)
+    successors = [key.row["next"] for key in planned]
+    expected = lost_keys.find_expected_keys(state.vault, state.host, successors, state.expected)
     state.expected = expected.on_host
     moved = {}
     for key in planned:
         locations = {old["key_id"]: old["key"] for old in key.row["old"]}
         key_id = key.row["key_id"] or ""
         locations[key_id] = KeyLocation.of_item(key.inspected.item).locate_key_in_use(key_id)
-        expected_id = expected.on_host.get(location_notes.normalize(key.row["next"]))
+        expected_id = expected.in_task.get(key.row["next"])
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id
     if moved and state.check_mode:

@@ -188,6 +188,7 @@ def _plan_host(
         plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
+    plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(selection.staying))
     plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})
 
 

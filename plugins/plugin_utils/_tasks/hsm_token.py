@@ -8,20 +8,25 @@
 2. A token is kept, with a warning, if it holds a protected key, or one that any host is known to have on a token.
 3. No key is erased on the word of a vault that is known to be rolled back or migrated.
 4. The host erases the other tokens, unless they have received a key since.
+5. A new token gets a warning if the host has had keys on a token with its label.
 """
 
 from __future__ import annotations
+
+from collections.abc import Collection, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     add_warnings,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users, unarchived_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
 
 _Task = ControllerTask[protocol.Options]
@@ -29,8 +34,9 @@ _Task = ControllerTask[protocol.Options]
 
 def run(task: _Task) -> TaskResult:
     """Initialize tokens and set their PINs."""
-    if not is_guarded(task.params):
-        return dict(task.call(protocol.APPLY, None).raw)
+    if not _is_guarded(task.params):
+        reply = task.call(protocol.APPLY, None)
+        return add_warnings(reply.raw, _warn_of_replaced_tokens(task, reply.results, erased=()))  # 5
 
     erasable = {}
     warnings = []
@@ -43,10 +49,30 @@ def run(task: _Task) -> TaskResult:
         erasable[contents["uri"]] = contents["key_ids"]
 
     reply = task.call(protocol.APPLY, protocol.ApplyRequest(erasable=erasable))  # 4
+    warnings += _warn_of_replaced_tokens(task, reply.results, erasable)  # 5
     return add_warnings(reply.raw, warnings)
 
 
-def is_guarded(params: protocol.Options) -> bool:
+def _warn_of_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: Collection[str]) -> list[str]:
+    """Return a warning for each token that is initialized in place of one that had keys of the host."""
+    initialized = [item["uri"] for item, row in zip(task.params["tokens"], rows) if row["action"] == "initialized"]
+    created = [uri for uri in initialized if uri not in erased]
+    if task.vault is None or not created:
+        return []
+
+    used = unarchived_keys.list_used_stores(task.vault, task.host, task.expected or ())
+    replaced = [uri for uri in created if KeyLocation.parse(uri).store_identity in used]
+    return [escape_controls(_explain_replacement(task.host, uri)) for uri in replaced]
+
+
+def _explain_replacement(host: str, uri: str) -> str:
+    return (
+        f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label. Unless it "
+        "replaces a broken one, attach the former token or mount its store, remove the new one, and run provision again"
+    )
+
+
+def _is_guarded(params: protocol.Options) -> bool:
     """Return whether the task would erase a token, and must first find out whether it is in use."""
     return params["protected_keys"] is not None and any(item["reinitialize"] for item in params["tokens"])
 
@@ -66,8 +92,8 @@ def _find_reason_to_keep(task: _Task, contents: protocol.Contents) -> str | None
 
     if not contents["is_complete"]:  # some tokens list no key without a login
         recorded = token_users.read_recorded(task.vault, [task.host])[task.host]
-        for location in contents["declared"]:
-            if recorded.get(location):
+        for location, stored in spellings.match(contents["declared"], recorded).items():
+            if recorded[stored]:
                 return f"it cannot be listed without its user PIN, and has held the declared key {location}"
     return None
 

@@ -132,7 +132,7 @@ def run(
     groups, recipients, layer_warnings = read_groups(params)
     host_states.require_in_service(task.vault, task.host)
     locations = [item["key"] for item in params["keys"]]
-    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
+    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected, task.other_locations)
 
     with task.log.refusals_recorded("archive", []):
         if not owners:  # an import declares no usages

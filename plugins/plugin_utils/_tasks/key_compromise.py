@@ -486,9 +486,9 @@ def _write_report(
     unconfirmed = []
     for rotation in key_notes.read_replacements(task.vault, key_ids):
         description = f"{rotation['host']}:{rotation['key']} (key {rotation['key_id'][:16]})"
-        if description in copies_in_use:
-            continue
         on_host = copies.get(rotation["host"], stolen_copies.HostCopies())
+        if on_host.uses_at(rotation["key"], rotation["key_id"]):
+            continue
         if on_host.may_have_copy_at(rotation["key"]):
             continue  # a backup may have brought the stolen key back
         if on_host.problem or rotation["host"] in failure_by_host:

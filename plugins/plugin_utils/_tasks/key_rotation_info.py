@@ -156,7 +156,8 @@ def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey
     receipted = lost_keys.read_expected_by_receipts(reply)
     lost = {location: key_id for location, key_id in receipted.items() if location in missing}
     if missing and task.vault is not None:
-        expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected)
+        declared = [key.key for key in planned]
+        expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected, declared)
         lost.update(expected.in_task)
     for key in planned:
         if KeyLocation.of_item(key.inspected.item).capabilities.holds_key_history:

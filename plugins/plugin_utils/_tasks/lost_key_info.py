@@ -5,7 +5,8 @@
 """The controller side of lost_key_info: compare the keys that are expected on a host with those that it has.
 
 1. The vault states which archived key is expected at each key location (location_notes.py).
-2. The host inspects these locations, and those that only its receipts name.
+2. The host inspects these locations, and those that only its receipts name. It reaches a token only as the task
+   declares it, because a note could name any library to load.
 3. If a requested location has a readable key, or no key is expected there, all records are searched for other keys that
    the host archived from there. An operator who asks for a lost key may mean an earlier one.
 
@@ -15,7 +16,7 @@ inventory is never inferred: its keys would be copied to a second machine, only 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
@@ -25,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -43,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 
 _MAX_NAMED_KEYS = 10
+_NOT_INSPECTED = "no item of keyops_keys is on its token"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -63,24 +66,25 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report for each key location on a host whether its archived key is present, lost, unreadable or replaced."""
     has_requested_locations = task.params["places"] is not None
     items_by_location = {location_notes.normalize(item["key"]): item for item in task.params["keys"]}
-    expected, locations, reply = _inspect_host(task, items_by_location)  # 1, 2
+    expected, inspected, reply = _inspect_host(task, items_by_location)  # 1, 2
+    locations = list(inspected)
     _require_no_mistyped_item(items_by_location, expected, task.params["unlisted_destinations"])
 
     not_lost = set()
-    for location, row in zip(locations, reply.results):
+    for location, row in inspected.items():
         normalized = location_notes.normalize(location)
         if _classify_location(expected.get(normalized), row) not in ("lost", "unreadable", "unsupported"):
             not_lost.add(normalized)
     history: dict[str, list[str]] = {}
     if has_requested_locations and not_lost:
-        history = _read_history(task.vault, task.host, not_lost)  # 3
+        history = _read_history(task.vault, task.host, not_lost, [*locations, *items_by_location])  # 3
         removed_identities = {key: key_ids[0] for key, key_ids in history.items() if key not in not_lost}
         if removed_identities:  # the path of an age identity file in which nothing is expected any longer
             places = _expand_identity_files(locations, removed_identities)
             return _compare(replace(task, params={**task.params, "places": places}))
 
     states: list[protocol.KeyState] = []
-    for location, row in zip(locations, reply.results):
+    for location, row in inspected.items():
         normalized = location_notes.normalize(location)
         archived_ids = history.get(normalized, [])
         key_id = expected.get(normalized) or None
@@ -187,7 +191,7 @@ def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: b
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
     if blocked:
         return f"Not restored: {'; '.join(blocked[:_MAX_NAMED_KEYS])}"
-    if named or has_request or not any(row["state"] == "lost" for row in rows):
+    if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
 
     locations = ", ".join(row["key"] for row in rows[:_MAX_NAMED_KEYS])
@@ -214,29 +218,29 @@ def _build_rows(
 
 def _inspect_host(
     task: ControllerTask[protocol.Options], items_by_location: Mapping[str, protocol.KeyItem]
-) -> tuple[location_notes.KeyIdsByLocation, list[str], _Reply]:
+) -> tuple[location_notes.KeyIdsByLocation, dict[str, protocol.InspectRow], _Reply]:
     """Have the host inspect the requested key locations or, by default, all at which a key is expected.
 
     Args:
         items_by_location: The items of ``keys``, which supply passphrases and PINs, by normalized key location.
 
     Returns:
-        The expected key IDs by location, the inspected locations, and the host's reply.
+        The expected key IDs by location, what was found at each location, and the host's reply.
     """
     requested = task.params["places"]
     candidates = items_by_location if requested is None else requested
     declared = list(dict.fromkeys(candidates))  # without duplicates
-    expected = _find_expected(task, declared)
+    expected, unreachable = _respell(_find_expected(task, declared), [*declared, *items_by_location])
     unknown = [location for location in declared if location_notes.normalize(location) not in expected]
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
-        items = [_build_item(location, items_by_location) for location in key_locations]
+        items = [_build_item(location, items_by_location) for location in key_locations if location not in unreachable]
         return task.call(protocol.INSPECT, unknown, keys=items, selection=None)
 
     locations = list(expected) if requested is None else _expand_identity_files(declared, expected)
     reply = inspect_locations(locations)
 
-    claimed = lost_keys.read_expected_by_receipts(reply)
+    claimed = _drop_claims_of_other_tokens(lost_keys.read_expected_by_receipts(reply), expected)
     claimed_unknown = {location: claimed[location] for location in unknown if location in claimed}
     claimed_identities = age_locations.select(claimed, {location_notes.normalize(location) for location in unknown})
     claimed_unknown.update({key: key_id for key, key_id in claimed_identities.items() if key not in expected})
@@ -247,22 +251,66 @@ def _inspect_host(
     elif any(KeyLocation.parse(location).capabilities.holds_key_history for location in from_receipts):
         locations = _expand_identity_files(declared, expected | from_receipts)
         reply = inspect_locations(locations)
-    return {**expected, **from_receipts}, locations, reply
+
+    found = dict(zip([location for location in locations if location not in unreachable], reply.results))
+    inspected = {location: found.get(location) or _build_uninspected_row(location) for location in locations}
+    return {**expected, **from_receipts}, inspected, reply
+
+
+def _respell(noted: Mapping[str, str], declared: Sequence[str]) -> tuple[location_notes.KeyIdsByLocation, set[str]]:
+    """Return the expected key IDs by location as the task reaches it, and the locations that it does not reach."""
+    declared_by_noted = {stored: location for location, stored in spellings.match(declared, noted).items()}
+    expected = {}
+    unreachable = set()
+    for stored, key_id in noted.items():
+        if stored in declared_by_noted:
+            expected[location_notes.normalize(declared_by_noted[stored])] = key_id
+            continue
+        # If the item with this identity has another note, this one may be that of a second token with the same label.
+        is_superseded = KeyLocation.parse(stored).file is None and spellings.choose(stored, declared)
+        location = None if is_superseded else spellings.reach_through(stored, declared)
+        if location is None:
+            unreachable.add(stored)
+        expected.setdefault(location or stored, key_id)
+    return expected, unreachable
+
+
+def _drop_claims_of_other_tokens(claimed: Mapping[str, str], expected: Mapping[str, str]) -> dict[str, str]:
+    """Return the claims of a host's receipts, except for keys that belong on another token with the same label."""
+    locations = {key_id: location for location, key_id in expected.items()}
+    remaining = {}
+    for location, key_id in claimed.items():
+        if key_id not in locations or not spellings.choose(location, [locations[key_id]]):
+            remaining[location] = key_id
+    return remaining
+
+
+def _build_uninspected_row(location: str) -> protocol.InspectRow:
+    return {"key": location, "exists": True, "key_id": None, "problem": _NOT_INSPECTED, "needs_library": False}
 
 
 def _build_item(location: str, items_by_location: Mapping[str, protocol.KeyItem]) -> protocol.KeyItem:
     """Return the item with which the host inspects a location.
 
-    A successor or predecessor gets its key's passphrase or PIN. Its URI differs from the item's only in the label, so a
-    URI that only the vault has named cannot send the PIN to another token or library.
+    A successor or predecessor gets its key's passphrase. A URI gets an item's PIN only if it differs in nothing but the
+    label, so a URI that only the vault has named cannot send the PIN to another token or library.
     """
     normalized = location_notes.normalize(location)
     if normalized in items_by_location:
         return {**items_by_location[normalized], "key": location}
     inherited = derived_items.find_recovery_options(normalized, items_by_location)
-    return protocol.KeyItem(
-        key=location, passphrase=inherited.get("passphrase"), pin=inherited.get("pin"), key_owner=None
-    )
+    pin = inherited.get("pin") or _find_pin(location, items_by_location.values())
+    return protocol.KeyItem(key=location, passphrase=inherited.get("passphrase"), pin=pin, key_owner=None)
+
+
+def _find_pin(location: str, items: Iterable[protocol.KeyItem]) -> str | None:
+    """Return the PIN of an item whose location differs from this one only in the key's name."""
+    wanted = KeyLocation.parse(location)
+    for item in items:
+        other = KeyLocation.parse(item["key"])
+        if item["pin"] and (other.store_identity, other.hints) == (wanted.store_identity, wanted.hints):
+            return item["pin"]
+    return None
 
 
 def _expand_identity_files(locations: Iterable[str], expected: Mapping[str, str]) -> list[str]:
@@ -292,13 +340,15 @@ def _classify_location(key_id: str | None, row: protocol.InspectRow) -> str:
     return "sound"
 
 
-def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, list[str]]:
+def _read_history(vault: Vault, host: str, locations: set[str], declared: Sequence[str]) -> dict[str, list[str]]:
     """Return the IDs of the keys that a host archived from each of these locations, latest first. Reads all records."""
     times_by_location: dict[str, dict[str, str]] = {}
     for revision in records.iterate_all_valid(vault):
         if revision.host != host:
             continue
         location = KeyLocation.parse(location_notes.normalize(revision.place)).locate_key(revision.key_id)
+        if KeyLocation.parse(location).file is None:
+            location = spellings.choose(location, declared) or location
         if location in locations or age_locations.get_file(location) in locations:
             times_by_location.setdefault(location, {})[revision.key_id] = revision.created
 
@@ -327,6 +377,9 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
         newest = row["certificates"][0]
         certified = f", certificate {newest['subject']} until {newest['not_after']}"
     key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified}"
+
+    if row["problem"] == _NOT_INSPECTED:
+        return f"{row['key']} was not inspected, because {_NOT_INSPECTED}; add one to check it. The vault has {key}"
 
     move = "move it away to recover the archived key"
     if row["state"] in ("other", "unreadable"):

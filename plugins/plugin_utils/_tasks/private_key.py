@@ -6,6 +6,7 @@
 
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
+   The same applies to a CA's key on a token (unarchived_keys.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
    destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
@@ -46,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     signing_register,
     token_removal,
     token_users,
+    unarchived_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import require_not_archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import (
@@ -82,17 +84,22 @@ def run(
         host_states.require_in_service(task.vault, task.host)
 
     locations = [item["key"] for item in task.params["keys"]]
+    declared = [*locations, *task.other_locations]
     known = {} if task.vault is None else task.expected
-    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, known)
+    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, known, task.other_locations)
+    former = unarchived_keys.find_former(task.vault, task.host, task.params["keys"], task.other_locations)
+    former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
+    ca_keys = unarchived_keys.select_ca_keys(task.params["keys"], former)
+    expected = replace(expected, in_task={**expected.in_task, **ca_keys})
     waived = [item["key"] for item in task.params["keys"] if item["state"] == "absent" and item["destroy_unarchived"]]
     expected = _release_identities(task, waived, expected)
     with task.log.refusals_recorded("provision", []):
         _refuse_unarchivable(task, expected, unarchivable or {})
         reply, expected = _change_keys(task, expected, retiring)  # 2, 3
 
-    result = dict(reply.raw)
+    result = add_warnings(reply.raw, unarchived_keys.warn_of_new_keys(reply.results, former))
     if writes_vault:
-        token_users.record(task.vault, task.host, _list_held_keys(task, reply.results))
+        token_users.record(task.vault, task.host, _list_held_keys(task, reply.results), declared)
     if task.vault is not None:
         _check_signing_keys(task, reply)  # 4
     if writes_vault:
@@ -100,7 +107,7 @@ def run(
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
         warnings = lost_keys.record_locations(task.vault, task.host, freed, expected)
         removed = [row["key"] for row in reply.results if row["state"] == "absent"]
-        warnings += observed_keys.forget(task.vault, task.host, removed)
+        warnings += observed_keys.forget(task.vault, task.host, removed, declared)
         result = add_warnings(result, warnings)
     if task.vault is not None:
         warnings = _check_bans_and_replacements(task, reply)  # 6
@@ -108,7 +115,7 @@ def run(
 
     lost = expected.find_lost(reply.results)
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
-        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
+        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result, ca_keys)
     return result
 
 
@@ -217,6 +224,8 @@ def _call_host(
     Returns:
         The host's last reply, and ``expected`` (the archived keys that should be on the host) with those keys added.
     """
+    if task.other_locations:
+        relay = {**relay, "others": list(task.other_locations)}
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
@@ -252,6 +261,8 @@ def _confirm_removals(
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
         expected = _release_identities(task, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
+        if task.other_locations:
+            request["others"] = list(task.other_locations)
         if task.vault is not None:
             request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
         reply = task.call(protocol.CONFIRMED, request)
@@ -281,7 +292,8 @@ def _find_keys_to_leave(
     """
     absent = {item["key"] for item in task.params["keys"] if item["state"] == "absent"}
     if not task.check_mode:
-        token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""))
+        declared = [*(item["key"] for item in task.params["keys"]), *task.other_locations]
+        token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
 
     obstacles = token_removal.find_obstacles(task.vault, [task.host, *retiring], task.hosts, on_tokens)
     for location, obstacle in obstacles.items():

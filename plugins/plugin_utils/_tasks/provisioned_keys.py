@@ -65,6 +65,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     location_notes,
     lost_keys,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
@@ -445,7 +446,9 @@ def _run_module(
 def _build_module_task(task: _Task, host: HostPass, module: str, items: Sequence[object]) -> ControllerTask[Any]:
     """Return the task that another module's entry file sees."""
     params: Any = {**task.params, "keys": list(items), "presume_requests": task.check_mode}
-    return replace(task, params=params, send=host.bind(module, items))
+    selected = {item["key"] for item in params["keys"]}
+    others = [location for location in filter(token_users.can_be_shared, host.locations) if location not in selected]
+    return replace(task, params=params, send=host.bind(module, items), other_locations=others)
 
 
 def _are_services_current(inspection: AnyHostReply | None) -> bool:

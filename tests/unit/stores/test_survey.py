@@ -33,6 +33,7 @@ class Host:
         self.item = {**store.item, "usage": "key_agreement", "algorithm": "ec-p256", **options}
         self.groups = {"recovery_groups": self.bench.firm.groups()}
         self.tokens: list[dict] = []
+        self.near_keys = [self.item]
 
     def provision(self, **options: object) -> str:
         result = self.bench.succeed("provisioned_keys", keys=[{**self.item, **options}], **self.bench.archiving)
@@ -48,7 +49,7 @@ class Host:
         return self.provision(key=KeyLocation.of_item(self.item).locate_successor(), **options)
 
     def search(self) -> dict:
-        search = {"paths": [], "near_keys": [self.item], "contents": True}
+        search = {"paths": [], "near_keys": self.near_keys, "contents": True}
         keys = key_options([self.item], "private_key_info")
         return self.bench.succeed("private_key_info", keys=keys, search=search, tokens=self.tokens)
 
@@ -120,11 +121,13 @@ def test_other_keys_of_a_token_are_reported_only_if_it_is_searched(bench):
     old_id = host.rotate()
     foreign = bench.token.key("mail.other", usage="signature")
     other_id = bench.succeed("private_key", keys=[foreign])["results"][0]["key_id"]
+    near = host.list_roles()
+    host.near_keys = None  # as in an audit
     unsearched = host.list_roles()
     assert sorted(unsearched.values()) == ["in use", "predecessor"]
 
     host.tokens = [{"uri": bench.token.key(None)["key"], "pin": bench.token.pin, "probe": True}]
-    assert host.list_roles() == {**unsearched, other_id[:ID_DIGITS]: None}
+    assert host.list_roles() == near == {**unsearched, other_id[:ID_DIGITS]: None}
     assert [row["key_id"] for row in host.search()["results"]].count(old_id) == 1
 
     assert "object=mail.other" in " ".join(host.retire()["lines"])

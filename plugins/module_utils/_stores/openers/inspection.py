@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem, TokenItem
@@ -26,8 +26,13 @@ def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[S
     return {TOKEN: [], **groups} if tokens else groups
 
 
-def open_store(kind: StoreKind, context: StoreContext, tokens: Sequence[TokenItem]) -> InspectingStore:
-    """Return the store of this kind; raise KeyReferenceError if its keys cannot be inspected."""
+def open_store(
+    kind: StoreKind, context: StoreContext, tokens: Sequence[TokenItem], near_keys: Collection[str] = ()
+) -> InspectingStore:
+    """Return the store of this kind; raise KeyReferenceError if its keys cannot be inspected.
+
+    ``near_keys`` has the locations of the items on whose tokens all keys are reported.
+    """
     if kind is FILE:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.inspection import FileInspection
 
@@ -35,7 +40,7 @@ def open_store(kind: StoreKind, context: StoreContext, tokens: Sequence[TokenIte
     if kind is TOKEN:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.inspection import TokenInspection
 
-        return TokenInspection(context, tokens)
+        return TokenInspection(context, tokens, near_keys)
     if kind is AGE:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.inspection import AgeInspection
 

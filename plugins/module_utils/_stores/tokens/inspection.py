@@ -6,12 +6,13 @@
 - A wrong PIN fails the task, because the token counts every attempt. Other token errors are reported per key.
 - A key on a token in the option ``tokens`` gets a URI with all its attributes. On any other token, only the successors
   and predecessors of the named keys are reported, and they get their item's URI with another label.
+- The tokens of ``near_keys`` have their remaining keys reported too, with all attributes.
 - If an interrupted switch has left two keys with one label, the new one is the key in use, as for a rotation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -79,8 +80,9 @@ _NamedKeys = Mapping[tuple[tuple[str, str], str], _NamedKey]
 class TokenInspection(InspectingStore):
     """The ``InspectingStore`` for keys on tokens."""
 
-    def __init__(self, context: StoreContext, searched: Sequence[TokenItem]) -> None:
-        """Prepare to inspect the named keys, and all keys on the ``searched`` tokens."""
+    def __init__(self, context: StoreContext, searched: Sequence[TokenItem], near_keys: Collection[str]) -> None:
+        """Prepare to inspect the named keys, and all keys on the ``searched`` tokens and on those of ``near_keys``."""
+        self._near_keys = near_keys
         self._context = context
         self._searched = searched
         self._reader = TokenReader()
@@ -180,7 +182,7 @@ class TokenInspection(InspectingStore):
     def _list_other_keys(
         self, searched: Sequence[TokenContents], named_keys: Sequence[_NamedKey], by_label: _NamedKeys
     ) -> Iterator[tuple[str, TokenContents, TokenObject]]:
-        """Yield the URI, token and object of the searched tokens' other keys, and then of those that rotations keep."""
+        """Yield the URI, token and object of the searched tokens' other keys, and then of those on further tokens."""
         named_objects = {_identify(key.token, key.private_key) for key in named_keys if key.token and key.private_key}
         listed = set(named_objects)
         for token in searched:
@@ -189,12 +191,17 @@ class TokenInspection(InspectingStore):
                     listed.add(_identify(token, private_key))
                     yield _build_full_uri(token, private_key), token, private_key
 
+        near_tokens = {key.token.name for key in named_keys if key.token and key.item["key"] in self._near_keys}
         for token in self._reader.tokens:
             for private_key in token.private_keys:
+                if _identify(token, private_key) in listed:
+                    continue
+                listed.add(_identify(token, private_key))
                 origin = _find_origin(token, private_key, by_label)
-                if origin and _identify(token, private_key) not in listed:
-                    listed.add(_identify(token, private_key))
+                if origin:
                     yield _derive_uri(origin, token, private_key), token, private_key
+                elif token.name in near_tokens and not leftovers.is_partial_key(private_key):
+                    yield _build_full_uri(token, private_key), token, private_key
 
     def _add_if_kept(self, key: InspectedKey, label: str, origin: _NamedKey, inspection: Inspection) -> None:
         """List a key as the successor or a predecessor of ``origin``, if more than its label shows that."""

@@ -128,5 +128,5 @@ def test_the_search_covers_the_directories_and_passphrases_of_the_keys():
         "paths": ["/etc", "/srv/a", "/var/old"],
         "passphrases": [{"passphrase": "two"}, {"passphrase": "one"}],
         "missing_paths": "tell",
-        "near_keys": None,
+        "near_keys": near_keys[2:],
     }
