@@ -13,8 +13,8 @@ version_added: 1.0.0
 description:
   - Returns the items of the list that apply to a module, each with only the options that the module accepts.
   - V(key_archive) selects the nonsigning keys whose C(archive) is not false. V(csr) selects the keys that have a
-    C(request). V(key_rotation), which also serves M(keyops.lifecycle.key_rotation_info), selects the keys in files and
-    on tokens, except those whose URI has an C(id).
+    C(request). V(key_rotation), which also serves M(keyops.lifecycle.key_rotation_info), selects all keys that are
+    to exist.
   - V(key_certificate) selects the keys that have a C(request) and an issuer. These items contain the issuer's
     credentials.
 author: keyops.lifecycle maintainers (@keyops)

@@ -27,6 +27,7 @@ from typing import Any, Callable
 from ansible.module_utils.basic import AnsibleModule
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import (
+    _logins,
     _masking,
     _options,
     _predictions,
@@ -77,16 +78,19 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
     task = HostTask(module.params, module.check_mode, module.params["step"], relay, standalone)
-    outcome = run_flow(flow, task)
+    with _logins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts:
+        outcome = run_flow(flow, task)
+    logins = {"logins": list(verdicts.values())} if verdicts else {}
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **_remedies.attach(outcome))
+        return module.fail_json(invocation=invocation, **logins, **_remedies.attach(outcome))
 
     warnings = _supported.list_version_warnings("a host", _supported.HOSTS)
     warnings.extend(outcome.warnings)
     warnings.extend(_predictions.list_warnings())
     for warning in warnings:
         module.warn(warning)
-    return module.exit_json(invocation=invocation, **_remedies.attach(_build_module_result(module, outcome)))
+    result = _remedies.attach(_build_module_result(module, outcome))
+    return module.exit_json(invocation=invocation, **logins, **result)
 
 
 def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:

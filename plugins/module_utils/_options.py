@@ -163,8 +163,8 @@ SUCCESSOR = {
     }
 }
 
-#: Internal options: the step that the action requests, its data as JSON, and ``HostTask.standalone``.
-STEP = {"step": {"type": "str"}, "relay": {"type": "str"}, "standalone": {"type": "bool"}}
+#: Internal options: the requested step, its data as JSON, ``HostTask.standalone``, and the scopes of _logins.py.
+STEP = {"step": {"type": "str"}, "relay": {"type": "str"}, "standalone": {"type": "bool"}, "logins": {"type": "str"}}
 
 #: The location and passphrase of a key.
 EXISTING_KEY = {

@@ -68,6 +68,7 @@ options:
         successors or predecessors, or a key that O(vault) knows to be in use on any host. A vault that is known to be
         rolled back or migrated is then refused. The role C(provision) sets it.
       - With it, a new token gets a warning if O(vault) knows keys of this host on a token with the same label.
+      - With it, a token that fails does not stop the others, unless it was to be erased. See RV(failed_tokens).
       - Without it, O(vault) is not used.
     type: list
     elements: str
@@ -185,6 +186,11 @@ results:
       elements: str
       returned: always
       sample: [LOGIN_REQUIRED, TOKEN_INITIALIZED, USER_PIN_INITIALIZED]
+failed_tokens:
+  description: By URI, the C(class) and C(message) of the error of each failed token. RV(results) has the others.
+  returned: on failure with O(protected_keys), if the other tokens were processed
+  type: dict
+  version_added: 1.2.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

@@ -17,7 +17,8 @@ description:
     key's receipt. Reports whether the key can be archived and, if not, why.
   - With O(search), discovers private keys and certificates in the given directories.
   - The module does not fail for a key that is missing or cannot be read. Check RV(results[].exists) and
-    RV(results[].error).
+    RV(results[].error). A rejected PIN fails the task, unless O(search) is set. A token of O(tokens) then has an item
+    in RV(results) with that error.
 options:
   keys:
     description: The keys to report.

@@ -49,7 +49,7 @@ def may_preload(name: str) -> bool:
 
 
 def start_play() -> None:
-    """Replace what is created on import, and so would be shared by all plays: a directory and the cache of logins."""
+    """Replace what is created on import, and so would be shared by all plays: a directory and the records of logins."""
     from ansible import constants
     from ansible.utils.path import cleanup_tmp_file
 
@@ -60,3 +60,6 @@ def start_play() -> None:
     token_cache = sys.modules.get(f"{_PLUGINS}.plugin_utils._vault.servers.token_cache")
     if token_cache:
         token_cache._cache_descriptor = token_cache._create_cache_file()
+    run_logins = sys.modules.get(f"{_PLUGINS}.plugin_utils._ansible.run_logins")
+    if run_logins:
+        run_logins._run = run_logins.RunMemory()

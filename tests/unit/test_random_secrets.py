@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_keys,
     post_quantum_layer,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 
 CONTENT = b"a secret"
 
@@ -114,3 +115,11 @@ def test_no_part_of_a_generated_secret_is_predictable(generate):
     for characters in zip(*(text.replace("-", "") for text in texts)):
         assert len(set(characters)) > 1
     assert any(len(set(text.split("-"))) == text.count("-") + 1 for text in texts), "a group is repeated"
+
+
+def test_each_run_has_its_own_secret_for_rejected_pins():
+    memories = [run_logins.RunMemory(), run_logins.RunMemory()]
+    for memory in memories:
+        memory.close()
+    first, second = (bytes.fromhex(memory.secret) for memory in memories)
+    assert first != second and len(first) == 32

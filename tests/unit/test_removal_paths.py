@@ -143,7 +143,7 @@ SAFE = {
     },
     "module_utils/_tasks/hsm_certificate.py": {"_remove_certificates": "certificate objects"},
     "module_utils/_tasks/hsm_token.py": {
-        "_apply_decision": (
+        "_initialize": (
             "erases a token with objects only if destroy_objects has its serial number; with protected_keys, as in the "
             "role, only if no key on it is declared or in use. NOT checked for archives"
         )
@@ -198,6 +198,7 @@ SAFE = {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.store_replies": "letters and replies",
     },
+    "plugin_utils/_ansible/run_logins.py": {"RunMemory.__init__": TEMPORARY},
     "plugin_utils/_letters/outbox.py": {"Outbox.write": "letters and replies"},
     "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
     "plugin_utils/_log/event_index.py": {"store": STATE},

@@ -90,6 +90,14 @@ class StoreKind:
         """Return whether a location selects its key by name, so that it can select the key's successor later."""
         return True
 
+    def locate_by_name(self, text: str) -> str | None:
+        """Return a location of the same key for which ``can_rename`` is true, or None if its name is unknown."""
+        return text
+
+    def locate_store(self, text: str) -> str:
+        """Return the location without the key: the store, and how it is reached."""
+        return f"{self.name}:"
+
     def with_access_of(self, text: str, other: str) -> str:
         """Return the location with what another one in the same store states about how to unlock it."""
         return text
@@ -193,7 +201,20 @@ class _Tokens(StoreKind):
         return unquote(label[1]) if label else ""
 
     def can_rename(self, text: str) -> bool:
-        return "id=" not in text.partition("?")[0]
+        return self._remove_attributes(text, "id") == text
+
+    def locate_by_name(self, text: str) -> str | None:
+        return self._remove_attributes(text, "id") if self.get_name(text) else None
+
+    def locate_store(self, text: str) -> str:
+        return self._remove_attributes(text, "object", "id", "type")
+
+    @staticmethod
+    def _remove_attributes(text: str, *names: str) -> str:
+        scheme, colon, rest = text.partition(":")
+        path, separator, query = rest.partition("?")
+        kept = [part for part in path.split(";") if part.partition("=")[0] not in names]
+        return scheme + colon + ";".join(kept) + separator + query
 
     def with_access_of(self, text: str, other: str) -> str:
         _path, separator, query = other.partition("?")

@@ -12,20 +12,23 @@ is killed between initializing a token and setting its user PIN leaves it withou
 admits one process per library, or two processes could initialize two tokens with the same label.
 
 With ``protected_keys``, a token is erased only if the controller has found its keys unused, and it has no others since.
+A token that fails then does not stop the others, unless it was to be erased.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins, _mistaken_secrets, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     OptionError,
     TokenAmbiguous,
     TokenError,
+    TokenLibraryError,
     TokenMissing,
     TokenNotEmpty,
     WrongPin,
@@ -33,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import token_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.hsm_info import build_token_facts_row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session, uri
@@ -45,6 +48,8 @@ _PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
 _NEW_PINS: dict[str, tuple[_PinName, ...]] = {"initialize": ("so_pin", "pin"), "set_pin": ("pin",)}
 _SO_PIN_TO_BE_CHANGED = "SO_PIN_TO_BE_CHANGED"
 _USER_PIN_TO_BE_CHANGED = "USER_PIN_TO_BE_CHANGED"
+#: CKR_PIN_INCORRECT, CKR_PIN_INVALID and CKR_PIN_LEN_RANGE.
+_PIN_ERRORS = (0xA0, 0xA1, 0xA2)
 #: The name of each action in the result.
 _REPORTED_ACTIONS = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
 
@@ -70,6 +75,24 @@ class _Decision:
     action: str
     facts: TokenFacts
     token: Any = field(repr=False)
+
+
+@dataclass
+class _Failures:
+    """The errors of the tokens that have failed without stopping the others."""
+
+    is_isolating: bool
+    by_uri: dict[str, ErrorRow] = field(default_factory=dict)
+
+    @contextlib.contextmanager
+    def isolate(self, spec: _TokenSpec) -> Iterator[None]:
+        """Record a token's error in the block. A failed erasure is raised, so that no key is generated on the token."""
+        try:
+            yield
+        except TokenError as error:
+            if not self.is_isolating or spec.reinitialize:
+                raise
+            self.by_uri[spec.text] = {"class": type(error).__name__, "message": str(error)}
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -101,19 +124,22 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
             request = task.read_relay(protocol.APPLY) or protocol.ApplyRequest(erasable={})
             specs = [_limit_erasure(spec, protected, request["erasable"].get(spec.text)) for spec in specs]
 
-        decisions = [_decide(spec) for spec in specs]  # 2
+        failures = _Failures(is_isolating=protected is not None)
+        decisions = []
+        for spec in specs:  # 2
+            with failures.isolate(spec):
+                decisions.append(_decide(spec))
         for decision in decisions:
             _refuse_mistaken_secrets(decision)
 
         for decision in decisions:  # 3
-            if task.check_mode:
-                row, diff = _predict(decision)
-            else:
-                row, diff = _apply_decision(_reselect_new_token(decision))
-            rows.append(row)
-            if diff:
-                diffs.append(diff)
-    return FlowResult(any(row["changed"] for row in rows), rows, diff=diffs)
+            with failures.isolate(decision.spec):
+                row, diff = _predict(decision) if task.check_mode else _apply_decision(_reselect_new_token(decision))
+                rows.append(row)
+                if diff:
+                    diffs.append(diff)
+    extra = {"failed_tokens": failures.by_uri} if failures.by_uri else {}
+    return FlowResult(any(row["changed"] for row in rows), rows, diff=diffs, extra=extra)
 
 
 def _read_token_spec(item: protocol.TokenItem) -> _TokenSpec:
@@ -156,7 +182,11 @@ def _inspect(spec: _TokenSpec, protected: Sequence[str]) -> protocol.Contents | 
     """Describe the keys that ``reinitialize`` would destroy; return None if it is not set, or the token is new."""
     if not spec.reinitialize:
         return None
-    match = _find_initialized(spec, libraries.list_tokens(libraries.load(spec.library)))
+    try:
+        library = libraries.load(spec.library)
+    except TokenLibraryError:  # the token is then not erased, and step 2 reports the error
+        return None
+    match = _find_initialized(spec, libraries.list_tokens(library))
     if match is None:
         return None
     facts, token = match
@@ -307,11 +337,7 @@ def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     spec = decision.spec
     token = decision.token
     if action == "initialize":
-        so_pin = _choose_initial_so_pin(decision)
-        return_value = calls.init_token(spec.library, decision.facts.slot_id, so_pin, spec.label)
-        if return_value:
-            raise _build_init_error(decision, return_value)
-
+        _initialize(decision)
         # The token may have moved to another slot.
         serial = spec.serial if spec.serial and not spec.reinitialize else None
         _facts, token = libraries.find(libraries.load(spec.library), {"token": spec.label, "serial": serial})
@@ -321,6 +347,18 @@ def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     elif action == "keep":
         action = _change_pins(spec, token)
     return _build_row_and_diff(decision, action, libraries.get_token_facts(token.slot.get_token()))
+
+
+def _initialize(decision: _Decision) -> None:
+    """Call C_InitToken. It counts as a login of the security officer, so a rejected PIN is not tried again."""
+    so_pin = _choose_initial_so_pin(decision)
+    if _logins.is_rejected(decision.facts, session.SECURITY_OFFICER, so_pin):
+        raise _build_init_error(decision, _PIN_ERRORS[0])
+    return_value = calls.init_token(decision.spec.library, decision.facts.slot_id, so_pin, decision.spec.label)
+    if return_value in _PIN_ERRORS:
+        _logins.record(decision.facts, session.SECURITY_OFFICER, so_pin, is_accepted=False)
+    if return_value:
+        raise _build_init_error(decision, return_value)
 
 
 def _choose_initial_so_pin(decision: _Decision) -> str:
@@ -340,7 +378,7 @@ def _choose_initial_so_pin(decision: _Decision) -> str:
 def _build_init_error(decision: _Decision, return_value: int) -> TokenError:
     """Return the error for a failed C_InitToken."""
     label = decision.spec.label
-    if return_value in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
+    if return_value in _PIN_ERRORS:
         if _SO_PIN_TO_BE_CHANGED in decision.facts.flags:
             hint = "and this one has a factory PIN: give that as old_so_pin"
         else:
@@ -358,9 +396,11 @@ def _set_user_pin(spec: _TokenSpec, token: Any) -> None:
         _require_pin(spec, "old_so_pin", "to change the security officer's PIN that came with the token")
         with session.opened(token, spec.pins["old_so_pin"], session.SECURITY_OFFICER) as opened:
             opened.set_pin(spec.pins["old_so_pin"], spec.pins["so_pin"])
+        session.record_new_pin(token, session.SECURITY_OFFICER, spec.pins["so_pin"])
 
     with session.opened(token, spec.pins["so_pin"], session.SECURITY_OFFICER) as opened:
         opened.init_pin(spec.pins["pin"])
+    session.record_new_pin(token, session.USER, spec.pins["pin"])
 
     # The session is writable, because some tokens accept a user PIN only after the user has set it.
     with session.opened(token, spec.pins["pin"], writable=True) as opened:
@@ -401,6 +441,7 @@ def _change_pins(spec: _TokenSpec, token: Any) -> str:
                 opened.set_pin(old_pin, new_pin)
         except WrongPin as error:
             raise WrongPin(f"{option}: {first_error}. Then, with old_{option}: {error}") from error
+        session.record_new_pin(token, user_type, new_pin)
         changed = True
     return "change_pin" if changed else "keep"
 

@@ -13,6 +13,7 @@
 6. With ``volumes``, read LUKS headers.
 
 Results contain only public facts. An unreadable key does not fail the task, because finding such keys is its purpose.
+A rejected PIN does, unless the task searches the host.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, key_listing, key_rows
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import Inspection
@@ -45,6 +47,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     search_options = params["search"]
     searched = host_search.run(search_options, ssh_paths)  # 1
     host = _inspect_keys(task, searched, state_dir)  # 2
+    if searched is None:
+        _require_accepted_pins(host)
 
     subjects = key_rows.list_evidence_subjects(host)  # 3
     findings = _gather_findings(searched, host)
@@ -85,6 +89,12 @@ def _inspect_keys(
             store = openers.open_store(kind, StoreContext(group, state_dir, task.check_mode, stack), tokens, near_keys)
             by_kind[kind] = store.inspect_keys(group, with_kept_keys=searched is not None)
     return key_listing.combine(items, by_kind, searched.inventory.keys if searched else (), state_dir)
+
+
+def _require_accepted_pins(host: Inspection) -> None:
+    for key in (*host.others, *host.named):
+        if isinstance(key.error, WrongPin):
+            raise key.error
 
 
 def _gather_findings(searched: host_search.SearchResult | None, host: Inspection) -> directory_certificates.Findings:

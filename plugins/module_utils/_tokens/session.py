@@ -3,8 +3,8 @@
 
 """Open sessions on a token, with one login per process and no login that could lock the token.
 
-A wrong PIN is tried once. If the token reports that the next wrong PIN locks it, the PIN is not tried at all: a play
-over many hosts, run twice, must never lock a token that its owner then has to send in.
+A wrong PIN is tried once in a run (_logins.py). If the token reports that the next wrong PIN locks it, the PIN is not
+tried at all: a play over many hosts, run twice, must never lock a token that its owner then has to send in.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
@@ -49,12 +50,15 @@ def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: 
 
     login = {}
     if pin is not None:
+        if _logins.is_rejected(facts, user_type, pin):
+            raise WrongPin(_explain_wrong_pin(facts, token, user_type))
         refuse_last_try(facts, user_type)
         keyword = "user_pin" if user_type == USER else "so_pin"
         login[keyword] = pin
     try:
         session = token.open(rw=writable or user_type == SECURITY_OFFICER, **login)
     except (pkcs11.PinIncorrect, pkcs11.PinLenRange, pkcs11.PinInvalid) as error:
+        _logins.record(facts, user_type, str(pin), is_accepted=False)
         raise WrongPin(_explain_wrong_pin(facts, token, user_type)) from error
     except pkcs11.PinLocked as error:
         raise WrongPin(
@@ -72,12 +76,19 @@ def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: 
             f"logging in to the token {facts.label!r}: it returned {libraries.get_error_name(error)}"
         ) from error
 
+    if pin is not None:
+        _logins.record(facts, user_type, pin, is_accepted=True)
     with token_errors(f"using the token {facts.label!r}"):
         try:
             yield session
         finally:
             with suppress(pkcs11.UserNotLoggedIn):  # Some cards log the user out when they refuse an operation.
                 session.close()
+
+
+def record_new_pin(token: Any, user_type: str, pin: str | None) -> None:
+    """Allow logins with a PIN that has just been set, even if the token has rejected it earlier in this run."""
+    _logins.record(get_token_facts(token.slot.get_token()), user_type, str(pin), is_accepted=True)
 
 
 def choose_pin(pin: str | None, uri: TokenUri) -> str:
@@ -143,7 +154,8 @@ def _explain_wrong_pin(before: TokenFacts, token: Any, user_type: str) -> str:
         tries_left = "it counts wrong PINs, and some tries are left"
     else:
         tries_left = "it does not report how many tries are left"
-    return f"pin: the token {before.label!r} rejected this PIN of the {user_type}, which was tried once; {tries_left}"
+    rejection = f"the token {before.label!r} rejected this PIN of the {user_type}"
+    return f"pin: {rejection}, which was tried once in this run; {tries_left}"
 
 
 def _explain_how_to_unlock(user_type: str) -> str:

@@ -17,6 +17,7 @@
 7. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has the changes that
    the host had already made: a generated key exists, even if the vault then failed.
 8. A task that may use a shared HSM holds that HSM's lock (shared_hsms.py).
+9. No call repeats a PIN that a token has rejected in this run (run_logins.py).
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ import json
 import os
 import socket
 from collections.abc import Mapping, Sequence
+from functools import partial
 from types import MappingProxyType
 from typing import Any, ClassVar, Protocol
 
@@ -57,6 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     controller_paths,
     host_remedies,
     id_file,
+    run_logins,
     shared_hsms,
     validation,
     variable_names,
@@ -170,6 +173,8 @@ class LifecycleAction(ModuleRunner):
     _sharing: shared_hsms.DeclaredSharing
     #: The names of the shared HSMs whose locks the task holds.
     _shared_hsms: frozenset[str] = frozenset()
+    #: The host's keys on those HSMs.
+    _shared_keys: frozenset[shared_hsms.SharedKey] = frozenset()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
@@ -211,7 +216,8 @@ class LifecycleAction(ModuleRunner):
         """Wait until no other task uses the shared HSMs that this one may use; ``locks`` releases them."""
         self._sharing = shared_hsms.DeclaredSharing(self._templar, self._variables)
         if self.opens_tokens:
-            self._shared_hsms = frozenset(self._sharing.list_hsms(self._get_target_host(), self._user_options))
+            self._shared_keys = frozenset(self._sharing.list_keys(self._get_target_host(), self._user_options))
+            self._shared_hsms = frozenset(key.hsm for key in self._shared_keys)
             locks.enter_context(shared_hsms.hold(self._shared_hsms, self._is_check_mode))
 
     def _get_target_host(self) -> str:
@@ -321,8 +327,9 @@ class LifecycleAction(ModuleRunner):
             arguments["relay"] = json.dumps(relay)
         if self._is_check_mode and self._is_standalone():
             arguments["standalone"] = True
+        send = partial(self._send_arguments, arguments)
         try:
-            result = self.run_module(self._action_name, arguments, self._variables)
+            result = run_logins.call(self._get_target_host(), self._shared_keys, [arguments, relay], send)
         except AnsibleConnectionFailure as error:
             if not (self.fails_if_unreachable or self._variables.get(_FAILS_IF_UNREACHABLE)):
                 raise
@@ -341,6 +348,12 @@ class LifecycleAction(ModuleRunner):
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
+    def _send_arguments(self, arguments: dict[str, Any], logins: str | None) -> TaskResult:
+        """Run the module with these arguments, and with the internal option ``logins`` if that is set."""
+        if logins is not None:
+            arguments = {**arguments, "logins": logins}
+        return self.run_module(self._action_name, arguments, self._variables)
+
     def _is_standalone(self) -> bool:
         """Return whether it is certain that no earlier task of the run creates anything that this task needs."""
         module = self._action_name.rpartition(".")[2]
@@ -352,6 +365,8 @@ class LifecycleAction(ModuleRunner):
         options.update(_masking.mask(self.argument_spec, own))
         if "relay" in options:  # the key of a post-quantum layer may be in it
             options["relay"] = _masking.MASK
+        if "logins" in options:  # with its keys, PINs could be guessed from the host's reply
+            options["logins"] = _masking.MASK
 
     def _validate_options(self) -> dict[str, Any]:
         """Return the task's validated options with their defaults, and keep the warnings for the result.

@@ -66,15 +66,15 @@ class DeclaredSharing:
             self._by_host[host] = frozenset(key for key in keys if key)
         return self._by_host[host]
 
-    def list_hsms(self, host: str, options: Mapping[str, object]) -> set[str]:
-        """Return the shared HSMs that a task may use on a host: all of the host's, if its options name any token."""
+    def list_keys(self, host: str, options: Mapping[str, object]) -> set[SharedKey]:
+        """Return the shared keys that a task may use on a host: all of the host's, if its options name any token."""
         if not _names_token(options, _MAX_DEPTH):
             return set()
         keys: set[SharedKey | None] = set(self.read(host))
         for value in options.values():
             if isinstance(value, list):
                 keys.update(map(read_item, value))
-        return {key.hsm for key in keys if key}
+        return {key for key in keys if key}
 
     def _read_items(self, host: str) -> list[dict[str, object]]:
         variables = self._variables

@@ -83,7 +83,8 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
             elif location.extent is Extent.BEYOND_LIMIT:
                 yield _report_limit(host)
             elif location.extent is Extent.NAMED_KEY:
-                unreached.append(location.path)
+                if not location.is_store_present:
+                    unreached.append(location.path)
                 skipped.setdefault(location.path, []).append(location.reason)
             elif location.extent is Extent.SKIPPED:
                 if location.path:  # the host's entry in the report lists the others

@@ -26,7 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_sche
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
@@ -48,10 +47,6 @@ _ROTATE_WITHOUT_ISSUER = (
     "one run suffices."
 )
 _RENEW_MANUALLY = "Replace the certificate yourself, or set certificate, request and issuer in keyops_keys."
-_RENEW_BY_PROVISIONING = (
-    "Renew it with the playbook provision if the key has an issuer, or else yourself. A key whose URI has id= is not "
-    "replaced automatically."
-)
 
 
 @dataclass(frozen=True)
@@ -136,7 +131,7 @@ class Planner:
         if self._vault and key.key_id in self._vault.departed:
             return _explain_departure(key)
         if not _is_rotatable(key):
-            return _RENEW_MANUALLY if key.is_in_file else _RENEW_BY_PROVISIONING
+            return _RENEW_MANUALLY
 
         options = self._build_options(key)
         if options.certificate is None:
@@ -270,15 +265,7 @@ def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
 
 def _is_rotatable(key: ObservedKey) -> bool:
     """Return whether a rotation does not skip this key's item."""
-    if key.is_in_file:  # Selecting an item also validates it, which would double the cost of a finding.
-        return key.declared.get("state") != "absent"
-
-    without_issuer = key.declared.copy()
-    without_issuer.pop("issuer", None)
-    try:
-        return bool(declared_keys.select([without_issuer], "key_rotation", None, False, lambda _warning: None))
-    except OptionError:  # the roles report it; here it must not stop the audit of all hosts
-        return False
+    return key.declared.get("state") != "absent"
 
 
 def _is_enabled(value: object) -> bool:

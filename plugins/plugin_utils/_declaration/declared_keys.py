@@ -201,9 +201,6 @@ def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
     if module == "key_archive":
         _require_usage(item, warn)
         return typed.is_archived(item)
-    if module == "key_rotation":
-        location = _parse_location(item)
-        return location.kind.can_rename(location.text)
     if module == "csr":
         return "request" in item
     return True

@@ -250,7 +250,9 @@ def _read_missing_key(row: protocol.Row) -> AbsentKey | NotSearched:
     path = host_rows.require_text(row["key"])
     if not row.get("error"):
         return AbsentKey(path)
-    return NotSearched(Extent.NAMED_KEY, _read_error_message(row["error"]) or "unreadable", path)
+    error = row["error"]
+    has_wrong_pin = isinstance(error, Mapping) and error.get("class") == "WrongPin"
+    return NotSearched(Extent.NAMED_KEY, _read_error_message(error) or "unreadable", path, has_wrong_pin)
 
 
 def _read_omission(value: object) -> NotSearched:

@@ -240,11 +240,15 @@ class Extent(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class NotSearched:
-    """A part of a host that may or may not have keys. ``path`` is empty unless the host has named one."""
+    """A part of a host that may or may not have keys. ``path`` is empty unless the host has named one.
+
+    ``is_store_present`` is true for a key whose token has rejected the PIN, and so is not lost.
+    """
 
     extent: Extent
     reason: str
     path: str = ""
+    is_store_present: bool = False
 
     @property
     def problem(self) -> str:

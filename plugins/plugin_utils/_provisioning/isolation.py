@@ -7,6 +7,8 @@
 The modules check all keys before they change any, and fail as a whole. Their steps can be repeated, so a failed list
 is split until the keys with a problem are known. That costs further calls only in a run that fails anyway. A mistake
 such as one file for two keys appears only while both are in the list, so the remaining keys are last run together.
+
+After a token's error the list is split by store. The run does not repeat a rejected PIN (_ansible/run_logins.py).
 """
 
 from __future__ import annotations
@@ -34,6 +36,8 @@ HOST_WIDE: ErrorClasses = (
     _errors.DigestMismatch,
     _errors.PolicyError,
 )
+#: The errors that concern all keys of one token, and no other key.
+_TOKEN_WIDE: ErrorClasses = (_errors.WrongPin, _errors.TokenMissing, _errors.TokenLibraryError)
 
 
 @dataclass
@@ -131,10 +135,9 @@ def run_isolated(
         if _is_fatal(result, fatal):
             return IsolatedResult(_combine(attempts, [result, *failures]), errors, is_fatal=True)
 
-        blamed = _blame(result, batch, items)
+        blamed = _blame(result, batch)
         if not blamed:
-            middle = len(batch) // 2
-            batches += [batch[middle:], batch[:middle]]
+            batches += reversed(_split(result, batch))
             was_split = True
             continue
         errors = {**blamed, **errors}
@@ -152,6 +155,46 @@ def run_isolated(
     return IsolatedResult(_combine(attempts, failures), errors)
 
 
+def run_by_store(items: Sequence[Item], work: Callable[[Sequence[Item]], TaskResult]) -> TaskResult:
+    """Call ``work`` for the items, and again for those of each store if a token fails. Other errors stop all keys.
+
+    Raises:
+        HostFailed: The result has the work on all stores.
+    """
+    stores = _group_by_store(items)
+    try:
+        return work(items)
+    except HostFailed as error:
+        if len(stores) == 1 or not has_error_class(error.result, (_errors.TokenError,)):
+            raise
+
+    attempts = [capture_failure(partial(work, store)) for store in stores]
+    result = _combine(attempts, [attempt for attempt in attempts if attempt.get("failed")])
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
+
+
+def _group_by_store(items: Sequence[Item]) -> list[list[Item]]:
+    """Return the items of each token and PIN, and those of all stores without a PIN."""
+    groups: dict[object, list[Item]] = {}
+    for item in items:
+        location = KeyLocation.parse(item["key"])
+        has_pin = location.capabilities.unlocked_by == "pin"
+        store = (location.kind.locate_store(location.text), item.get("pin")) if has_pin else None
+        groups.setdefault(store, []).append(item)
+    return list(groups.values())
+
+
+def _split(result: TaskResult, batch: list[Item]) -> list[list[Item]]:
+    """Return the parts in which a batch is repeated after this failure."""
+    stores = _group_by_store(batch)
+    if len(stores) > 1 and has_error_class(result, (_errors.TokenError,)):
+        return stores
+    middle = len(batch) // 2
+    return [batch[:middle], batch[middle:]]
+
+
 def _is_fatal(result: TaskResult, fatal: ErrorClasses) -> bool:
     """Return whether a failure stops all keys. A library that lacks one algorithm still serves the others."""
     if has_error_class(result, (_errors.AlgorithmUnavailable,)):
@@ -159,15 +202,13 @@ def _is_fatal(result: TaskResult, fatal: ErrorClasses) -> bool:
     return "error_class" not in result or has_error_class(result, fatal)
 
 
-def _blame(result: TaskResult, batch: Sequence[Item], all_items: Sequence[Item]) -> dict[str, ErrorRow]:
+def _blame(result: TaskResult, batch: Sequence[Item]) -> dict[str, ErrorRow]:
     """Return the keys that a failed result is known to be about; none if the batch must be split to tell."""
     error: ErrorRow = {"class": result["error_class"], "message": str(result.get("msg"))}
     if "lost_keys" in result:
         return dict.fromkeys(result["lost_keys"], error)
-    if has_error_class(result, (_errors.WrongPin,)):  # another attempt could lock the token
-        locations = [KeyLocation.parse(item["key"]) for item in all_items]
-        with_pin = [location.text for location in locations if location.capabilities.unlocked_by == "pin"]
-        return dict.fromkeys(with_pin or [item["key"] for item in batch], error)
+    if has_error_class(result, _TOKEN_WIDE) and len(_group_by_store(batch)) == 1:
+        return dict.fromkeys([item["key"] for item in batch], error)
     if len(batch) == 1:
         return {batch[0]["key"]: error}
 

@@ -12,6 +12,7 @@
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that other hosts use is not replaced, but its certificate is still renewed.
+- So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RotationRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.due_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
@@ -115,6 +117,10 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)
+    location = KeyLocation.parse(options.key)
+    if not location.kind.can_rename(location.text):
+        is_unusable = is_revoked or banned is not None
+        return _plan_key_selected_by_id(plan, options, host, key_reasons, is_unusable, criteria)
     if vault.token_refusal:
         can_renew = options.can_certify and not is_revoked
         if can_renew and any(not reason.futility for reason in certificate_reasons):
@@ -180,6 +186,45 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
         remedy = _offer_manual_certificate(options)
         messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
     return replace(plan, warnings=tuple(messages))
+
+
+def _plan_key_selected_by_id(
+    plan: KeyPlan,
+    options: KeyOptions,
+    host: HostFacts,
+    key_reasons: list[Reason],
+    is_unusable: bool,
+    criteria: Criteria,
+) -> KeyPlan:
+    """Plan a key that cannot have a successor. If it is due, that fails only if it is banned, revoked or named."""
+    warnings: tuple[str, ...] = ()
+    if key_reasons:
+        reasons = "; ".join(reason.text for reason in key_reasons)
+        message = f"{options.key} is due ({reasons}), but is not replaced. {_offer_selection_by_name(options.key)}"
+        if is_unusable or str(host.key_id).startswith(tuple(criteria.key_ids)):
+            return replace(plan, problem=RotationRefused(message))
+        warnings = (message,)
+
+    certificate_reasons = plan.reasons[len(key_reasons) :]
+    if options.can_certify and any(not reason.futility for reason in certificate_reasons):
+        return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=warnings)
+    manual = _offer_manual_certificate(options)
+    futile = [replace(reason, futility=reason.futility or manual) for reason in certificate_reasons]
+    kept = _plan_without_renewal(replace(plan, reasons=tuple(futile)), options, host)
+    return replace(kept, reasons=plan.reasons, warnings=(*warnings, *kept.warnings))
+
+
+def _offer_selection_by_name(key: str) -> str:
+    """Return the remedy for a due key whose URI has ``id=``."""
+    by_name = KeyLocation.parse(key).kind.locate_by_name(key)
+    if by_name:
+        change = offer("Remove id= from its URI", "set_option", key=key, option="key", value=by_name)
+    else:
+        change = offer("Replace id= in its URI with object= and its label", "correct")
+    return (
+        f"A successor has another ID. {change}, in keyops_keys and for its services, and run again. On a card with "
+        "fixed labels, generate a new key with the card's own tool instead"
+    )
 
 
 def _offer_manual_certificate(options: KeyOptions) -> str:

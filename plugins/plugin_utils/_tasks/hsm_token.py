@@ -9,12 +9,14 @@
 3. No key is erased on the word of a vault that is known to be rolled back or migrated.
 4. The host erases the other tokens, unless they have received a key since.
 5. A new token gets a warning if the host has had keys on a token with its label.
+6. If a token has failed, the task fails after the others are done.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
@@ -23,11 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
     add_warnings,
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users, unarchived_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 
 _Task = ControllerTask[protocol.Options]
 
@@ -36,7 +40,8 @@ def run(task: _Task) -> TaskResult:
     """Initialize tokens and set their PINs."""
     if not _is_guarded(task.params):
         reply = task.call(protocol.APPLY, None)
-        return add_warnings(reply.raw, _warn_of_replaced_tokens(task, reply.results, erased=()))  # 5
+        warnings = _warn_of_replaced_tokens(task, reply.results, erased=())  # 5
+        return _require_no_failures(add_warnings(reply.raw, warnings))  # 6
 
     erasable = {}
     warnings = []
@@ -50,13 +55,30 @@ def run(task: _Task) -> TaskResult:
 
     reply = task.call(protocol.APPLY, protocol.ApplyRequest(erasable=erasable))  # 4
     warnings += _warn_of_replaced_tokens(task, reply.results, erasable)  # 5
-    return add_warnings(reply.raw, warnings)
+    return _require_no_failures(add_warnings(reply.raw, warnings))  # 6
+
+
+def _require_no_failures(result: TaskResult) -> TaskResult:
+    """Return the host's result, or raise HostFailed with it if it has ``failed_tokens``."""
+    if not result.get("failed_tokens"):
+        return result
+    errors = result["failed_tokens"]
+    with explain_malformed_reply("its failed tokens"):
+        if not isinstance(errors, dict) or not all(map(_is_error_row, errors.values())):
+            raise FormatError("they are not errors")
+    failure = isolation.build_failure(errors)
+    raise HostFailed({**result, **failure, "msg": escape_controls(failure["msg"])})
+
+
+def _is_error_row(value: object) -> bool:
+    return isinstance(value, dict) and isinstance(value.get("class"), str) and isinstance(value.get("message"), str)
 
 
 def _warn_of_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: Collection[str]) -> list[str]:
     """Return a warning for each token that is initialized in place of one that had keys of the host."""
-    initialized = [item["uri"] for item, row in zip(task.params["tokens"], rows) if row["action"] == "initialized"]
-    created = [uri for uri in initialized if uri not in erased]
+    initialized = [row["uri"] for row in rows if row["action"] == "initialized"]  # a failed token has no row
+    declared = [item["uri"] for item in task.params["tokens"] if item["uri"] not in erased]
+    created = [uri for uri in declared if uri in initialized]
     if task.vault is None or not created:
         return []
 

@@ -32,7 +32,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -92,6 +93,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
     absence_recording,
     new_agents,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
@@ -100,6 +102,18 @@ if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most
 #: The number of keys that one call to the host seals. Each call searches the keys' directories again, and takes about
 #: 0.4 s by itself; about 7 kB are returned for each key.
 CHUNK = 256
+
+
+def run_by_store(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Archive the task's keys. If a token fails, archive those in the other stores before the task fails."""
+
+    def run_for(items: Sequence[isolation.Item]) -> TaskResult:
+        if len(items) == len(task.params["keys"]):
+            return run(task)
+        params: Any = {**task.params, "keys": list(items)}
+        return run(replace(task, params=params, send=partial(task.send, keys=params["keys"]), expected=None))
+
+    return isolation.run_by_store(task.params["keys"], run_for)
 
 
 def run(

@@ -18,6 +18,7 @@ import pkcs11
 _WORD = ctypes.c_ulong
 #: Each function is given by its index in CK_FUNCTION_LIST (pkcs11f.h) and the number of its arguments.
 _GET_ATTRIBUTE_VALUE = (24, 4)
+_LOGIN = (18, 4)
 #: C_CreateObject, C_CopyObject, C_GenerateKey, C_GenerateKeyPair, C_UnwrapKey and C_DeriveKey. The last argument of
 #: each receives the new object's handle.
 _CREATING = ((20, 4), (21, 5), (58, 5), (59, 8), (61, 8), (62, 6))
@@ -85,6 +86,31 @@ def watch_durable_steps(path: str, on_step: Callable[[], None]) -> None:
 
     for function in (*_CREATING, *_CHANGING, *_INITIALIZING):
         wrap(function)
+
+
+@contextlib.contextmanager
+def count_rejected_pins(path: str) -> Iterator[list[int]]:
+    """Yield a list that gets the return value of each C_Login that a library fails during the block."""
+    table = ctypes.POINTER(_FunctionList)()
+    assert ctypes.CDLL(path).C_GetFunctionList(ctypes.byref(table)) == 0
+    functions = table.contents.functions
+    index = _LOGIN[0]
+    address = functions[index]
+    original = _load_function(functions, *_LOGIN)
+    failures = []
+
+    def log_in(*arguments: int) -> int:
+        status = original(*arguments)
+        if status:
+            failures.append(status)
+        return status
+
+    wrapper = type(original)(log_in)
+    functions[index] = ctypes.cast(wrapper, ctypes.c_void_p)
+    try:
+        yield failures
+    finally:
+        functions[index] = address
 
 
 def _load_function(functions: ctypes.Array, index: int, argument_count: int) -> Callable[..., int]:

@@ -3,7 +3,7 @@
 
 """Inspect keys on PKCS#11 tokens without changing anything.
 
-- A wrong PIN fails the task, because the token counts every attempt. Other token errors are reported per key.
+- Token errors are reported per key. A searched token that rejects its PIN is reported like such a key.
 - A key on a token in the option ``tokens`` gets a URI with all its attributes. On any other token, only the successors
   and predecessors of the named keys are reported, and they get their item's URI with another label.
 - The tokens of ``near_keys`` have their remaining keys reported too, with all attributes.
@@ -92,7 +92,6 @@ class TokenInspection(InspectingStore):
 
         Raises:
             OptionError: An item is invalid.
-            WrongPin: A token rejected its PIN.
         """
         inspection = Inspection()
         logins = [(item["key"], item.get("pin")) for item in items]
@@ -101,7 +100,7 @@ class TokenInspection(InspectingStore):
             # The searched tokens come first, because they have the PIN that the items may omit.
             searched: list[TokenContents] = []
             for index, token_item in enumerate(self._searched):
-                searched += self._read_searched_tokens(index, token_item, inspection.problems)
+                searched += self._read_searched_tokens(index, token_item, inspection)
             named_keys = [self._find_named_key(item) for item in items]
 
         private_keys: list[TokenObject] = []
@@ -124,25 +123,26 @@ class TokenInspection(InspectingStore):
                 self._add_if_kept(key, private_key.label, origin, inspection)
         return inspection
 
-    def _read_searched_tokens(self, index: int, item: TokenItem, problems: list[str]) -> list[TokenContents]:
+    def _read_searched_tokens(self, index: int, item: TokenItem, inspection: Inspection) -> list[TokenContents]:
         """Read the tokens that one item of the option ``tokens`` selects.
 
-        Token errors other than a wrong PIN are added to ``problems``. Errors that are raised name the item's index.
+        Token errors are added to ``inspection``. Errors that are raised name the item's index.
         """
         try:
             token_uri, pin = read_token(item)
             try:
                 return self._reader.read(token_uri, pin)
-            except WrongPin:
-                raise
             except TokenError as error:
-                problems.append(str(error))
+                inspection.problems.append(str(error))
+                if isinstance(error, WrongPin):  # the token is there, and may have any key
+                    rejection = WrongPin(f"tokens[{index}]: {error}")
+                    inspection.others.append(InspectedKey(build_found_item(item["uri"]), error=rejection))
                 return []
         except KeyopsError as error:
             raise type(error)(f"tokens[{index}]: {error}") from error
 
     def _find_named_key(self, item: KeyItem) -> _NamedKey:
-        """Find the key that an item names. A token error other than a wrong PIN is stored in the result."""
+        """Find the key that an item names. A token error is stored in the result."""
         if item.get("passphrase") is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
 
@@ -150,8 +150,6 @@ class TokenInspection(InspectingStore):
         pin = _read_pin(item, key_uri)
         try:
             token = self._reader.read(key_uri, pin)[0]
-        except WrongPin:
-            raise
         except TokenError as error:
             return _NamedKey(item, error=error)
 

@@ -10,6 +10,7 @@ predecessor.
   briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
 - An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor works under
   the label, and only if it can have done nothing but sign. Any other old key is kept, or else nothing is switched.
+- A key whose URI has ``id=`` is only inspected. Its successor would have another ID.
 - A token does not report when a key was generated.
 """
 
@@ -89,6 +90,9 @@ class TokenRotation(RotatingStore):
             return None, None
         label = TOKEN.get_name(item["key"])
         with key_in_errors(item["key"]):
+            if not TOKEN.can_rename(item["key"]):
+                pair = token.find_key(uri.parse_key(item["key"]))
+                return _describe(item, pair.private) if pair else None, None
             current = _find_current_key(token, label, pending)
             successors = token.list_private_keys(build_successor_name(label))
             return _describe(item, current) if current else None, _describe(item, successors[0]) if successors else None
@@ -96,7 +100,7 @@ class TokenRotation(RotatingStore):
     def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
         """Return the keys whose labels end in the first digits of their own key ID."""
         token = self._tokens.get_token(rotation.item["key"])
-        if token is None:
+        if token is None or not TOKEN.can_rename(rotation.location):
             return []
         label = TOKEN.get_name(rotation.location)
         keys = []
@@ -111,6 +115,8 @@ class TokenRotation(RotatingStore):
 
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Check that the key in use can be relabelled, or else may be destroyed."""
+        if not TOKEN.can_rename(rotation.location):
+            raise OptionError(f"{rotation.location}: select the key by object= alone, since a successor has another ID")
         obstacle = self._find_label_obstacle(rotation, current)
         if obstacle:
             raise OptionError(f"{rotation.location}: {obstacle}")
@@ -245,8 +251,6 @@ def _read_item(item: Mapping[str, Any]) -> RequestedKey:
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
         key_uri = uris.parse_key(item["key"])
-        if key_uri.label is None or key_uri.object_id is not None:
-            raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
         return RequestedKey(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
 
 

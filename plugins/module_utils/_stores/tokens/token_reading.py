@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import TOKEN_PARTS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
@@ -42,6 +43,7 @@ class TokenReader:
     def __init__(self) -> None:
         """Start without any token."""
         self._by_slot: dict[tuple[str, int], TokenContents] = {}
+        self._rejections: dict[tuple[str, int], WrongPin] = {}
 
     @property
     def tokens(self) -> list[TokenContents]:
@@ -63,9 +65,15 @@ class TokenReader:
             if not facts.initialized:
                 continue
             slot = (library_path, facts.slot_id)
+            if slot in self._rejections:  # other items may lack a PIN, or have another wrong one
+                raise self._rejections[slot]
             cached = self._by_slot.get(slot)
             if cached is None or (pin is not None and not cached.logged_in):
-                self._by_slot[slot] = _read_contents(library_path, facts, token, pin)
+                try:
+                    self._by_slot[slot] = _read_contents(library_path, facts, token, pin)
+                except WrongPin as error:
+                    self._rejections[slot] = error
+                    raise
             selected.append(self._by_slot[slot])
         return selected
 

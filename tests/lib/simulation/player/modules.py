@@ -26,7 +26,7 @@ from hsm.tokens import SOFTHSM
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module, _predictions, _remedies
 from simulation import services
 from simulation.player.runs import Site
-from simulation.player.templating import PLUGINS, Variables
+from simulation.player.templating import PLUGINS, Template, Variables
 
 _LOADER = DataLoader()
 _CONNECTION = SimpleNamespace(become=None, has_pipelining=True, transport="local", _shell=SimpleNamespace(tmpdir=None))
@@ -122,7 +122,8 @@ class _Templar:
     """The part of Ansible's Templar that the collection uses."""
 
     def copy_with_new_env(self, available_variables: dict) -> SimpleNamespace:
-        return SimpleNamespace(template=Variables(available_variables).evaluate)
+        evaluate = Variables(available_variables).evaluate
+        return SimpleNamespace(template=evaluate, is_template=lambda text: isinstance(text, Template))
 
 
 def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _variables: dict) -> dict:

@@ -12,11 +12,13 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from unittest import mock
 
 import jinja2
 import yaml
 from ansible.errors import AnsibleFilterError, AnsibleLookupError
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from simulation.player import modules
 from simulation.player.runs import Outcome, Run, Site
 from simulation.player.templating import COLLECTION, Variables, mark_templates, match_hosts
@@ -31,7 +33,11 @@ _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tas
 def play(site: Site, run: Run) -> Outcome:
     """Run a playbook of the collection."""
     player = _Player(site, run)
-    with contextlib.chdir(site.inventory.parent):
+    with (
+        contextlib.chdir(site.inventory.parent),
+        contextlib.closing(run_logins.RunMemory()) as memory,
+        mock.patch.object(run_logins, "_run", memory),
+    ):
         player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
     return player.build_outcome()
 

@@ -135,6 +135,7 @@ def test_rotation_takes_keys_with_the_path_of_their_request():
         },
         {"key": "/k/b.key", "usage": "signature", "archive": False, "request": "/k/b.csr"},
         {**keys[3], "archive": True},
+        {**keys[4], "archive": True},
     ]
 
 

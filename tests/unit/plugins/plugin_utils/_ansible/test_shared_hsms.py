@@ -31,7 +31,7 @@ DECLARED = [{"key": WWW, "shared_hsm": "cluster"}, {"key": "/etc/a.key", "shared
 def test_task_with_a_token_uses_the_hsms_that_it_or_its_host_declares(declared, options, names):
     variables = {"inventory_hostname": "web1", "keyops_keys": declared}
     sharing = shared_hsms.DeclaredSharing(Templar(DataLoader()), variables)
-    assert sharing.list_hsms("web1", options) == names
+    assert {key.hsm for key in sharing.list_keys("web1", options)} == names
 
 
 def test_library_and_spelling_do_not_distinguish_shared_keys():

@@ -108,15 +108,15 @@ def test_programs_are_offered_only_the_path_of_the_expiring_chain(audit, monkeyp
     assert [remedy["path"] for remedy in _remedies.attach(finding)["remedies"]] == ["/k.pem"]
 
 
-@pytest.mark.parametrize(("selector", "playbook"), [("object=sign", "rotate"), ("id=%01", "provision")])
-def test_rotate_is_no_remedy_for_a_key_on_a_token_that_it_skips(audit, selector, playbook):
+@pytest.mark.parametrize("selector", ["object=sign", "id=%01"])
+def test_rotate_is_the_remedy_for_the_certificate_of_a_key_on_a_token(audit, selector):
     uri = f"pkcs11:token=ops;{selector}?module-path=/unused.so"
     host = build_host(-80, 2, mode=None)
     host["results"][0]["key"] = host["installed_certificates"][0]["key"] = uri
 
     (finding,) = select(audit({"web1": host}, declared={"web1": [{**ITEM, "key": uri}]}, renewal=WITH_ISSUER))
 
-    assert f"the playbook {playbook}" in finding["remedy"]
+    assert "the playbook rotate" in finding["remedy"]
 
 
 def test_rotate_is_no_remedy_if_the_ca_expires_too(audit, tmp_path):

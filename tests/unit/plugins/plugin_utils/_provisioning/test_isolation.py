@@ -68,11 +68,12 @@ def test_the_warnings_of_all_attempts_are_kept():
     assert outcome.result["warnings"] == ["/a was skipped", "/b was skipped", "/d was skipped"]
 
 
-def test_a_wrong_pin_is_not_tried_again():
+def test_a_wrong_pin_stops_only_the_keys_of_its_token():
     on_token = ["pkcs11:token=t;object=a", "pkcs11:token=t;object=b"]
+    others = ["pkcs11:token=u;object=a", "pkcs11:token=t;object=a?module-path=/other.so", "/file.key"]
     module = Module(dict.fromkeys(on_token, WrongPin("the PIN is wrong")))
-    outcome = isolation.run_isolated(build_items([*on_token, "/file.key"]), module.run)
-    assert (list(outcome.errors), module.done, module.calls) == (on_token, ["/file.key"], 2)
+    outcome = isolation.run_isolated(build_items([*on_token, *others]), module.run)
+    assert (list(outcome.errors), module.done, module.calls) == (on_token, others * 2, 6)
 
 
 @pytest.mark.parametrize("errors", [{}, {"/c": FileError("it is a directory")}])

@@ -66,6 +66,22 @@ def test_a_chain_that_the_ca_has_just_sent_is_not_ordered_again_every_day():
     assert [plan(host, today).step for today in (1, 16)] == [NextStep.NONE, NextStep.PREPARE]
 
 
+def test_key_selected_by_id_is_renewed_and_named_but_never_replaced():
+    options = replace(OPTIONS, key="pkcs11:token=ops;object=tls;id=%01?module-path=/p.so")
+    assert plan(facts(), 1, options).warnings == ()
+    assert plan(facts(), 70, options).step is NextStep.CERTIFY
+
+    for today, step in ((2, NextStep.NONE), (70, NextStep.CERTIFY)):
+        due = plan(facts(), today, options, before=day(1))
+        assert (due.step, due.problem) == (step, None) and "Remove id= from its URI" in due.warnings[0]
+    banned = plan(facts(), 70, options, VaultFacts(banned=day(1)))
+    assert banned.step is NextStep.NONE and "Remove id= from its URI" in str(banned.problem)
+
+    without_issuer = replace(options, can_certify=False)
+    assert "Install a certificate" in plan(facts(), 70, without_issuer).warnings[0]
+    assert "Install a certificate" in str(plan(facts(), 90, without_issuer).problem)
+
+
 def test_the_ca_can_ask_for_renewal():
     host = facts()
     host = replace(host, certificate=replace(host.certificate, renew_after=day(5)))
