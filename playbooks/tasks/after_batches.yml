@@ -2,7 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Report on all batches of keyops_serial, and fail the hosts whose failure batch.yml has deferred. No host is contacted.
+# Report on all batches of keyops_serial, and fail the hosts whose failure batch.yml has deferred.
+# Only hosts with keys on shared HSMs are contacted.
+- name: Switch the keys on shared HSMs
+  ansible.builtin.include_tasks: switch_shared.yml
+  when: __keyops_role == 'rotate' and keyops_rotation.progress.needs_pass | default(false)
+
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true

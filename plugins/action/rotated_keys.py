@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import g
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
+    read_registered,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
@@ -95,6 +96,8 @@ class ActionModule(LifecycleAction):
             list_results=lambda: self._list_results(others),
             have_all_answered=self._have_all_answered,
             uses_other_vault=task.uses_other_vault,
+            batch=self._variables.get("ansible_play_batch", ()),
+            read_result=lambda host: read_registered(host, self._variables, _RESULT, {}),
         )
         return rotated_keys.run(task, peers)
 

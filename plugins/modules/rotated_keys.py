@@ -143,6 +143,8 @@ outcomes:
     - C(outcome) is V(rotated), V(renewed), V(waiting) (for the operator to supply a certificate), V(delivered),
       V(overtaken) (by another run) or V(failed). C(key_id) is the ID of the new key, and C(error) has the C(class) and
       C(message) of a failure.
+    - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
+      hosts that are not ready.
   returned: unless the host or the vault has failed
   type: dict
 expires:

@@ -287,6 +287,11 @@ def token_keys(host_digest: str, number: int) -> str:
     return f"signing/token/{host_digest[:32]}{number:012d}"
 
 
+def fresh_successor(key_id: str) -> str:
+    """Return the vault path of the note that this successor was generated after its predecessor was banned."""
+    return f"signing/fresh/{key_id}"
+
+
 def token_user(key_id: str, number: int) -> str:
     """Return the vault path of a note that names a host which has had this key on a token."""
     return f"signing/user/{key_id[:32]}{number:012d}"

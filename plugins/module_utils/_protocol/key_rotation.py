@@ -192,5 +192,6 @@ class Row(TypedDict):
 
 
 INSPECT: Step[None, InspectionReply, InspectionRow] = Step("look")
+AGREE: Step[SwitchRequest, None, Row] = Step("agree")
 SWITCH: Step[SwitchRequest, None, Row] = Step("switch")
 ANNOUNCED: Step[AnnouncedRequest, None, Row] = Step("announced")

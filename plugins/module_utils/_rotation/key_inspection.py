@@ -24,10 +24,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     """Read an item's key in use, its successor and its pending switch."""
     pending = rotation_files.read_pending_switch(state_dir, normalize(item["key"]))
-    current, successor = store.inspect_rotation(item, pending)
-    if pending and not pending.concerns(normalize(item["key"]), [current.facts.key_id] if current else []):
+    agreed = rotation_files.read_agreed_switch(state_dir, normalize(item["key"])) if item.get("shared_hsm") else None
+    current, successor = store.inspect_rotation(item, agreed or pending)
+    key_ids = [current.facts.key_id] if current else []
+    if pending and not pending.concerns(normalize(item["key"]), key_ids):
         pending = None
-    rotation = Rotation(item, current, successor, pending)
+    if agreed and not agreed.concerns(normalize(item["key"]), key_ids):
+        agreed = None
+    if agreed and agreed.key_id in key_ids:  # another host has activated the successor
+        pending = agreed
+    rotation = Rotation(item, current, successor, pending, agreed_switch=agreed)
     if successor is None:
         return rotation
 

@@ -16,6 +16,9 @@ this host's receipt names. What cannot be kept is refused beforehand (switch_obs
 After a kill before the successor is active, the next run starts again. Later, it sees the pending switch, and repeats
 5. While a switch is pending, it reports "changed", so that the services are notified.
 
+Each host of a shared HSM first *agrees*: it takes step 1, and records the switch apart from a pending one. Once any
+host has taken step 4, the others find the agreed key in use, and take steps 2 and 5.
+
 To finish, the new key must be active and valid. Step 5 is repeated; then an old signing key is removed with its CSR,
 and last the record of the pending switch. Only a key that this host has recorded as replaced (replaced_keys.py) is
 removed, and a declared usage alone destroys no key: the key must be known to sign, and no evidence (key_removal.py) may
@@ -84,6 +87,22 @@ def check_may_switch(store: RotatingStore, rotation: Rotation, state_dir: str, c
             )
 
 
+def agree(store: RotatingStore, rotation: Rotation, state_dir: str, check_mode: bool, warnings: list[str]) -> Row:
+    """Prepare the files of a successor that is ready, so that any host of its shared HSM may activate it."""
+    row = _build_unchanged_row(rotation)
+    if rotation.current is None or rotation.successor is None or rotation.state != "ready":
+        return row
+
+    location = rotation.agreed_switch.key if rotation.agreed_switch else rotation.location
+    agreed = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
+    is_new = agreed != rotation.agreed_switch
+    if not check_mode:
+        warnings += _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
+        if is_new:
+            rotation_files.write_agreed_switch(state_dir, agreed)
+    return {**row, "changed": is_new, "key_id": agreed.key_id, "old_key_id": agreed.old_key_id}
+
+
 def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: list[str]) -> Row:
     """Replace a key, its certificate and its CSR with the new ones if those are ready, or resume doing so."""
     item = rotation.item
@@ -93,28 +112,44 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
             return _build_unchanged_row(rotation)
         location = rotation.pending_switch.key if rotation.pending_switch else rotation.location
         pending = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
-        warnings += rotation_certificates.convert_successor(item, pending.key_id)  # 1
-        warnings += store.prepare_successor(rotation, rotation.current, rotation.successor)
-        rotation_certificates.copy_attributes_to_successor(item)
-        replaced_keys.add(state_dir, pending.key, pending.old_key_id, store.list_predecessor_ids(rotation))  # 2
-        rotation_files.write_pending_switch(state_dir, pending)
+        warnings += _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
+        _record_switch(store, rotation, pending, state_dir)  # 2
         switch_files.preserve_public_files(item, pending.old_key_id)  # 3
         store.activate_successor(rotation, pending)  # 4
+    elif pending == rotation.agreed_switch:
+        _record_switch(store, rotation, pending, state_dir)
     _complete_switch(store, rotation, pending)  # 5
 
-    # An archived key that has vanished remains expected, so that it is reported as lost.
+    # An archived key that has vanished remains expected, so that it is reported as lost; unless another host of a
+    # shared HSM may have removed it since the switch.
     receipt = _receipts.read_receipt(state_dir, pending.old_key_id)
-    is_expected = bool(receipt and receipt.place)
+    is_expected = bool(receipt and receipt.place) and not item["shared_hsm"]
     has_old_key = is_expected or pending.old_key_id[:16] in store.list_predecessor_ids(rotation)
     return _build_changed_row(rotation, "switched", pending, has_old_key)
+
+
+def _prepare_successor(store: RotatingStore, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
+    """Give the successor and its files the form and the permissions of the old ones, and return warnings."""
+    warnings = rotation_certificates.convert_successor(rotation.item, successor.facts.key_id)
+    warnings += store.prepare_successor(rotation, current, successor)
+    rotation_certificates.copy_attributes_to_successor(rotation.item)
+    return warnings
+
+
+def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, state_dir: str) -> None:
+    replaced_keys.add(state_dir, pending.key, pending.old_key_id, store.list_predecessor_ids(rotation))
+    rotation_files.write_pending_switch(state_dir, pending)
+    if rotation.agreed_switch:
+        rotation_files.remove_agreed_switch(state_dir, rotation.agreed_switch.key)
 
 
 def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> None:
     """Do what remains once the successor is active."""
     store.complete_activation(rotation, pending)
-    # If the activated key already has a successor of its own, the successor's certificate and CSR are that key's.
+    # If the activated key already has a successor of its own, the successor's certificate and CSR are that key's,
+    # unless another host has generated it.
     has_further_successor = rotation.active_switch is not None and rotation.successor is not None
-    if not has_further_successor:
+    if not has_further_successor or rotation_certificates.read_successor_leaf(rotation.item, pending.key_id):
         switch_files.activate_public_files(rotation.item, pending.old_key_id)
 
 
@@ -132,9 +167,12 @@ def finish(
     if pending is None:
         return _build_unchanged_row(rotation)
 
+    if pending == rotation.agreed_switch:
+        _record_switch(store, rotation, pending, state_dir)
     _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
     old = store.read_predecessor(rotation, pending.old_key_id)
-    if old is not None and rotation.item["old_keys"] != "keep":
+    is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
+    if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
         reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
         if reason is None:
             reason = _remove_signing_key(store, rotation, old, state_dir)

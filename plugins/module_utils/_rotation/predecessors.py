@@ -35,7 +35,7 @@ def build_rows(
     rows = []
     for old in store.list_predecessors(rotation, warnings):
         replaced = replacement_times.get(old.facts.key_id)
-        if replaced is None and needs_record:
+        if replaced is None and needs_record and not rotation.item["shared_hsm"]:  # it may have joined later
             warnings.append(
                 f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )

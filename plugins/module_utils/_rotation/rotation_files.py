@@ -9,6 +9,8 @@
 - If key and certificate share a file, the successor's certificate is separate (``.crt.next``) until the switch.
 - ``<state directory>/rotations/<32 hex digits>.json`` records that the successor is being activated, and that the
   services have not been notified yet. It is written before the first file is renamed, and removed last.
+- ``<state directory>/agreed/<32 hex digits>.json`` has the same content, for a switch that another host of a shared
+  HSM may carry out.
 
 Each key has a file name at all times. Each step can be repeated.
 """
@@ -170,8 +172,17 @@ def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
     Raises:
         StateError: The state file is damaged.
     """
-    path = state_files.find_spelling(os.path.join(state_dir, "rotations"), path)
-    state_path = get_pending_switch_path(state_dir, path)
+    return _read_switch(os.path.join(state_dir, "rotations"), path)
+
+
+def read_agreed_switch(state_dir: str, path: str) -> PendingSwitch | None:
+    """Return the switch for which this host is ready, or None; otherwise like ``read_pending_switch``."""
+    return _read_switch(os.path.join(state_dir, "agreed"), path)
+
+
+def _read_switch(directory: str, path: str) -> PendingSwitch | None:
+    path = state_files.find_spelling(directory, path)
+    state_path = state_files.build_path(directory, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
         return None
@@ -186,7 +197,24 @@ def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
 
 def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
     """Record durably that a rotation has started to activate its new key."""
-    state_path = get_pending_switch_path(state_dir, pending.key)
+    _write_switch(get_pending_switch_path(state_dir, pending.key), pending)
+
+
+def write_agreed_switch(state_dir: str, agreed: PendingSwitch) -> None:
+    """Record durably that this host is ready for a switch, whichever host carries it out."""
+    _write_switch(_get_agreed_switch_path(state_dir, agreed.key), agreed)
+
+
+def remove_agreed_switch(state_dir: str, path: str) -> None:
+    """Remove the record of an agreed switch."""
+    safe_files.remove(_get_agreed_switch_path(state_dir, path))
+
+
+def _get_agreed_switch_path(state_dir: str, path: str) -> str:
+    return state_files.build_path(os.path.join(state_dir, "agreed"), path)
+
+
+def _write_switch(state_path: str, pending: PendingSwitch) -> None:
     safe_files.create_private_directory(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
     safe_files.replace(safe_files.NewFile(state_path, content))

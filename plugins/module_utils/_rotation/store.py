@@ -62,6 +62,7 @@ class Rotation:
     Attributes:
         pending_switch: The recorded switch that has not been announced yet.
         problem: Why the successor cannot be activated yet.
+        agreed_switch: The switch of a shared key for which this host has recorded that it is ready.
     """
 
     item: KeyItem = field(repr=False)
@@ -69,6 +70,7 @@ class Rotation:
     successor: StoredKey | None
     pending_switch: PendingSwitch | None
     problem: str | None = None
+    agreed_switch: PendingSwitch | None = None
 
     @property
     def location(self) -> str:

@@ -27,6 +27,7 @@ _DIRECTORIES = (
     "replaced",
     "requests",
     "rotations",
+    "agreed",
     "served",
     "uninstalled",
 )

@@ -5,12 +5,13 @@
 
 - The step ``look`` inspects each key, its successor, its predecessors and their certificates. It changes nothing, and
   is the only step of key_rotation_info.
+- The step ``agree`` prepares a switch that any host of a shared HSM may carry out.
 - The step ``switch`` activates each successor that is ready (key_switch.py), and updates the receipts of its keys.
 - The step ``announced`` follows the notification of the services. It finishes each switch, and removes an old signing
   key.
 
-The last two hold the rotation lock, and check all keys of all stores before they change the first. Between them,
-key_restore.py can undo a switch.
+The last three hold the rotation lock, and check all keys of all stores before they change the first. Between the last
+two, key_restore.py can undo a switch.
 """
 
 from __future__ import annotations
@@ -50,10 +51,15 @@ def run(task: _Task) -> AnyFlowResult:
             return _report(task, _inspect_keys(task, items, state_dir, stack), state_dir)
 
         stack.enter_context(rotation_lock.hold(state_dir, task.check_mode))
-        if task.step == protocol.SWITCH.name:
+        if task.step in (protocol.AGREE.name, protocol.SWITCH.name):
             request = task.read_relay(protocol.SWITCH)
             validated_items = [rotation_relay.add_verdict(item, request) for item in items]
-            return _switch(_inspect_keys(task, validated_items, state_dir, stack), request, state_dir)
+            keys = _inspect_keys(task, validated_items, state_dir, stack)
+            for store, rotation in keys:
+                key_switch.check_may_switch(store, rotation, state_dir, request["confirmed"])
+            if task.step == protocol.AGREE.name:
+                return _agree(keys, state_dir, task.check_mode)
+            return _switch(keys, state_dir)
         if task.step == protocol.ANNOUNCED.name:
             keys = _inspect_keys(task, items, state_dir, stack)
             return _finish(keys, task.read_relay(protocol.ANNOUNCED), state_dir)
@@ -82,11 +88,15 @@ def _report(task: _Task, keys: _Keys, state_dir: str) -> FlowResult[protocol.Ins
     return FlowResult(False, rows, relay=reply, warnings=warnings)
 
 
-def _switch(keys: _Keys, request: protocol.SwitchRequest, state_dir: str) -> FlowResult[None, protocol.Row]:
-    """Activate the successors that are ready, and resume interrupted switches."""
-    for store, rotation in keys:
-        key_switch.check_may_switch(store, rotation, state_dir, request["confirmed"])
+def _agree(keys: _Keys, state_dir: str, check_mode: bool) -> FlowResult[None, protocol.Row]:
+    """Record that this host is ready for the successors of shared keys."""
+    warnings: list[str] = []
+    rows = [key_switch.agree(store, rotation, state_dir, check_mode, warnings) for store, rotation in keys]
+    return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
+
+def _switch(keys: _Keys, state_dir: str) -> FlowResult[None, protocol.Row]:
+    """Activate the successors that are ready, and resume interrupted switches."""
     warnings: list[str] = []
     rows = [key_switch.switch(store, rotation, state_dir, warnings) for store, rotation in keys]
     for (_store, rotation), row in zip(keys, rows):

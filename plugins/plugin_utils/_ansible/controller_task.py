@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic
 
@@ -38,6 +38,7 @@ class ControllerTask(Generic[OptionsT_co]):
         inventory: The play's inventory sources, as ``-i`` accepts them.
         hosts: The names of all hosts in the inventory.
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
+        read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
@@ -59,6 +60,7 @@ class ControllerTask(Generic[OptionsT_co]):
     inventory: tuple[str, ...] = ()
     hosts: Sequence[str] = ()
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
+    read_shared_keys: Callable[[str], Collection[object]] = field(default=lambda _host: (), repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

@@ -306,6 +306,7 @@ class LifecycleAction(ModuleRunner):
             inventory=inventory,
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
+            read_shared_keys=self._sharing.read,
             transport=self._transport,
             show=self._show,
             warn=self._warn,

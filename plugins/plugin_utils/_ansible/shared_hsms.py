@@ -10,7 +10,7 @@ when the task's process ends. It does not reach other controllers, or other user
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -40,6 +40,10 @@ class SharedKey:
     identity: str
 
 
+#: Returns the shared keys that a host of the inventory declares as present.
+ReadSharedKeys = Callable[[str], Collection[object]]
+
+
 def read_item(item: object) -> SharedKey | None:
     """Return the shared key that an item of ``keyops_keys`` or of a module declares, or None."""
     if not isinstance(item, Mapping) or not item.get("shared_hsm"):
@@ -60,9 +64,9 @@ class DeclaredSharing:
         self._by_host: dict[str, frozenset[SharedKey]] = {}
 
     def read(self, host: str) -> frozenset[SharedKey]:
-        """Return the shared keys that a host declares, whether present or absent."""
+        """Return the shared keys that a host declares as present."""
         if host not in self._by_host:
-            keys = [read_item(item) for item in self._read_items(host)]
+            keys = [read_item(item) for item in self._read_items(host) if item.get("state") != "absent"]
             self._by_host[host] = frozenset(key for key in keys if key)
         return self._by_host[host]
 
@@ -70,7 +74,7 @@ class DeclaredSharing:
         """Return the shared keys that a task may use on a host: all of the host's, if its options name any token."""
         if not _names_token(options, _MAX_DEPTH):
             return set()
-        keys: set[SharedKey | None] = set(self.read(host))
+        keys = set(map(read_item, self._read_items(host)))
         for value in options.values():
             if isinstance(value, list):
                 keys.update(map(read_item, value))
@@ -85,7 +89,7 @@ class DeclaredSharing:
         if "keyops_keys" not in variables:
             return []
         try:
-            return VariableScope(self._templar, variables).read_items("keyops_keys", ("key", "shared_hsm"))
+            return VariableScope(self._templar, variables).read_items("keyops_keys", ("key", "shared_hsm", "state"))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
             return []
 

@@ -9,12 +9,14 @@ stays as it is if:
 
 1. The vault is known to be rolled back or migrated, and so may lack a user.
 2. Another host in service is known to have the key on any token (token_users.py).
+
+A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
@@ -49,13 +51,21 @@ class Obstacle:
     unlisted: tuple[str, ...] = ()
     stale: KeyopsError | None = None
 
+    def without(self, hosts: Collection[str]) -> Obstacle | None:
+        """Return what remains of the obstacle if these hosts do not count, or None."""
+        users = tuple(host for host in self.users if host not in hosts)
+        unlisted = tuple(host for host in self.unlisted if host not in hosts)
+        return replace(self, users=users, unlisted=unlisted) if users or self.stale else None
+
     def explain_refusal(self) -> RotationRefused:
         """Return the error for a task that would replace the key."""
         if self.stale:
             return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}. Declare a new key with another "
-            "label on each host, and then set state: absent for this one wherever it is no longer needed"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}. If these hosts use one HSM, give "
+            "all their items the same shared_hsm, and replace the key with the playbook rotate. Otherwise declare a "
+            "new key with another label on each host, set state: absent for this one wherever it is no longer needed, "
+            "and run provision"
             f"{self._offer_retirement()}"
         )
 
@@ -95,9 +105,9 @@ def find_obstacles(
 
     Args:
         leaving: The hosts that give the keys up.
-        keys: The key IDs by location. Keys that hosts cannot share are ignored.
+        keys: The key IDs by location. Successors, and keys that hosts cannot share, are ignored.
     """
-    shareable = {location: key_id for location, key_id in keys.items() if token_users.can_be_shared(location)}
+    shareable = {location: key_id for location, key_id in keys.items() if token_users.is_tracked(location)}
     if vault is None or not shareable:
         return {}
     banned = bans.find(vault, shareable.values())

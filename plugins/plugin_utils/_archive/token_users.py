@@ -8,7 +8,8 @@ Each host has a journal of its key locations on tokens, and each key has notes t
 
 - A host is named in a key's notes before its journal has the key, so no reader misses it.
 - Where a journal lacks a location, the other notes about that host count: earlier releases wrote only those.
-- A successor has no user until it is activated, since every host of a shared token sees it.
+- A successor has no user until it is activated, since every host of a shared token sees it. The host that
+  activates it first adds it to the journals of all sharers, which have both keys until they record the new one.
 - These are unverified claims. A false one keeps a key on a token, until that key is banned or the host is retired.
 """
 
@@ -16,8 +17,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
@@ -54,13 +57,38 @@ def record(vault: Vault | None, host: str, keys: Mapping[str, str], others: Iter
         known = _parse_table(table)
         new_ids = {key_id for key_id in changes.values() if key_id}.difference(known.values())
         _add_user(vault, host, new_ids)
+        entries = dict(table.entries)
+        kept = {}
         for location, recorded in spellings.match(declared, known).items():
             # An entry with another key may be that of a second token with this label.
-            if changes.get(location) in ("", known[recorded]):
-                del known[recorded]
-        return {location: {"key_id": key_id} for location, key_id in (known | changes).items()}
+            if changes.get(location) == known[recorded]:
+                kept[location] = entries.pop(recorded)
+            elif changes.get(location) == "":
+                del entries[recorded]
+        return entries | {location: {"key_id": key_id} for location, key_id in changes.items()} | kept
 
     journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
+
+
+def record_successor(vault: Vault, host: str, location: str, key_id: str, next_key_id: str) -> None:
+    """Note that a host also has the key that is about to replace its key ``key_id`` on a shared HSM."""
+    identity = KeyLocation.parse(location).identity
+
+    def revise(table: journal.Table) -> journal.Entries:
+        known = _parse_table(table)
+        own_location = next((name for name in known if KeyLocation.parse(name).identity == identity), location)
+        entry = table.entries.get(own_location, {"key_id": key_id})
+        return {**table.entries, own_location: {**entry, "next_key_id": next_key_id}}
+
+    _add_user(vault, host, [next_key_id])
+    journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
+
+
+def require_vault(vault: Vault | None, items: Iterable[Mapping[str, object]]) -> None:
+    """Raise OptionError if an item has ``shared_hsm``, and no vault knows the other users of its key."""
+    if vault is None and any(item.get("shared_hsm") for item in items):
+        remedy = offer("Set keyops_vault, or the option vault in a task of your own", "correct")
+        raise OptionError(f"shared_hsm: it requires a vault, which records the hosts that use each key. {remedy}")
 
 
 def release_all(vault: Vault, host: str) -> None:
@@ -70,9 +98,13 @@ def release_all(vault: Vault, host: str) -> None:
 
 def read_recorded(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
     """Return the journal of each host."""
+    return {host: _parse_table(table) for host, table in _read_tables(vault, hosts).items()}
+
+
+def _read_tables(vault: Vault, hosts: Iterable[str]) -> dict[str, journal.Table]:
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
     tables = journal.read(vault, paths.token_keys, hosts_by_digest)
-    return {hosts_by_digest[digest]: _parse_table(table) for digest, table in tables.items()}
+    return {hosts_by_digest[digest]: table for digest, table in tables.items()}
 
 
 def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str]) -> dict[str, set[str]]:
@@ -90,7 +122,8 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
 
     states = host_states.read_all(vault, candidates)
     in_service = [host for host, state in states.items() if not state.is_out_of_service]
-    recorded = read_recorded(vault, in_service)
+    tables = _read_tables(vault, in_service)
+    recorded = {host: _parse_table(table) for host, table in tables.items()}
     expected = location_notes.find_expected_by_host(vault, in_service) if in_service else {}
     observed = observed_keys.read_all(vault, in_service)
     replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
@@ -100,6 +133,7 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
     for host in in_service:
         held = _list_unrecorded(expected.get(host, {}), recorded[host])
         held.update(recorded[host].values())
+        held.update(str(members.get("next_key_id")) for members in tables[host].entries.values())
 
         # No later note withdraws these, so they do not count after a rotation or a rebuild.
         earlier = _list_unrecorded(registered.get(host, {}), recorded[host])

@@ -2,22 +2,55 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recognize the decryption keys that hosts share on purpose. Their copies are not a finding.
+"""Recognize the keys on shared HSMs, and the decryption keys that hosts copy on purpose. They are not a finding.
 
 One copy that does not qualify makes all copies of its key a finding, and so does any sign that the key signs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+
+#: By host and identity of a token, the name of the shared HSM that it is.
+SharedTokens = Mapping[tuple[str, str], str]
+
+
+def find_shared_tokens(keys: Iterable[ObservedKey]) -> SharedTokens:
+    """Return the tokens on which a host has an item with ``shared_hsm``."""
+    tokens = {}
+    for key in keys:
+        shared_key = shared_hsms.read_item(key.declared)
+        if shared_key:
+            tokens[key.host, KeyLocation.parse(key.path).store_identity] = shared_key.hsm
+    return tokens
+
+
+def merge_views(copies: Sequence[ObservedKey], tokens: SharedTokens) -> list[ObservedKey]:
+    """Return the copies of a key, with only one host's view of each object on a shared HSM."""
+    if not tokens:
+        return list(copies)
+
+    merged = []
+    hosts_by_object: dict[tuple[str, str, str], str] = {}
+    for copy in sorted(copies, key=lambda copy: not copy.is_named):
+        location = KeyLocation.parse(copy.path)
+        # A search reports a token's label, even if its item selects it by its serial number.
+        store = KeyLocation.parse(copy.belongs_to or copy.path).store_identity
+        hsm = tokens.get((copy.host, store))
+        name = location.kind.get_name(copy.path)
+        if hsm is None or hosts_by_object.setdefault((hsm, store, name), copy.host) == copy.host:
+            merged.append(copy)
+    return merged
 
 
 def are_deliberate(

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_copies, finding_kinds, kept_files
@@ -32,7 +32,7 @@ _RENEW_DATA_RECOVERY_AGENT = (
 
 
 def find_copies(
-    keys: Iterable[ObservedKey], vault: ObservedVault | None, signing_key_ids: Collection[str]
+    keys: Sequence[ObservedKey], vault: ObservedVault | None, signing_key_ids: Collection[str]
 ) -> Iterator[Finding]:
     """Yield one finding for each private key that is stored in more than one location, unless that is deliberate."""
     copies_by_key: dict[str, list[ObservedKey]] = {}
@@ -40,7 +40,9 @@ def find_copies(
         if key.key_id:
             copies_by_key.setdefault(key.key_id, []).append(key)
 
-    for key_id, copies in copies_by_key.items():
+    shared_tokens = declared_copies.find_shared_tokens(keys)
+    for key_id, views in copies_by_key.items():
+        copies = declared_copies.merge_views(views, shared_tokens)
         if len(copies) == 1 or declared_copies.are_deliberate(copies, vault, signing_key_ids):
             continue
         locations = [f"{key.host}:{key.location}" for key in copies]

@@ -52,6 +52,8 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
         successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
     if location.capabilities.enforces_key_attributes and item.get("usage") not in NONSIGNING:
         successor["sealed"] = False  # it gets its label later
+    if item.get("shared_hsm"):
+        successor["lost"] = "replace"  # another host may have discarded the one that this host has archived
     if certificate:
         successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
     return successor

@@ -119,6 +119,7 @@ class VaultFacts:
         banned: The time at which the key was banned as compromised.
         successor_generated: The time of the successor's first record.
         is_successor_banned: The successor is banned, too.
+        is_successor_fresh: The successor is known to have been generated after the key was banned.
         using_hosts: The other hosts that decrypt with the same key.
         former_hosts: The other hosts that did so, and have replaced it.
         token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
@@ -128,6 +129,7 @@ class VaultFacts:
     banned: datetime.datetime | None = None
     successor_generated: datetime.datetime | None = None
     is_successor_banned: bool = False
+    is_successor_fresh: bool = False
     using_hosts: tuple[str, ...] = ()
     former_hosts: tuple[str, ...] = ()
     token_refusal: KeyopsError | None = None

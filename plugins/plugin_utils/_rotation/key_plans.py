@@ -11,7 +11,7 @@
 - A rotation that has started is finished, even if its reason no longer applies.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
-- A key on a token that other hosts use is not replaced, but its certificate is still renewed.
+- A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 """
 
@@ -77,6 +77,7 @@ class KeyPlan:
     warnings: tuple[str, ...] = ()
     is_urgent: bool = False
     renews_successor: bool = False
+    is_banned: bool = False
 
     @property
     def needs_order(self) -> bool:
@@ -113,6 +114,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         reasons=(*key_reasons, *certificate_reasons),
         generated=generated,
         is_urgent=has_expired or is_revoked or host.has_other_certificate or banned is not None,
+        is_banned=banned is not None,
     )
 
     if host.is_switched:
@@ -272,7 +274,7 @@ def _find_objection(
 
     banned = _find_ban_time(host, vault, criteria)
     generated = vault.successor_generated or successor.file_time
-    if banned and (generated is None or generated <= banned):
+    if banned and not vault.is_successor_fresh and (generated is None or generated <= banned):
         return (
             "it is older than the ban and may have been stolen too. If it has a certificate, add its ID to "
             "keyops_compromised_keys and run the playbook compromise, which revokes that"

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -26,11 +26,13 @@ class KeyRecords:
         generation_times: By key ID, the time of the key's first record.
         archived: The IDs of the keys with any archive record, valid or not. None of them is destroyed as a signing key.
         ban_times: By key ID, when the key was banned as compromised.
+        fresh_successors: The IDs of banned keys on shared HSMs, each with that of a successor from after the ban.
     """
 
     generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
     archived: frozenset[str] = frozenset()
     ban_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
+    fresh_successors: Collection[tuple[str, str]] = ()
 
 
 def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:

@@ -16,14 +16,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    fresh_successors,
     key_plans,
     key_records,
     predecessor_plans,
+    switch_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
@@ -55,6 +58,7 @@ class InspectedKey:
         ca_records: The records of the key's issuer, if the controller has them.
         is_revoked: Whether the key's certificate is known to be revoked; ``plan_all`` finds that out.
         noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
+        leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
     """
 
     item: KeyItem = field(repr=False)
@@ -66,6 +70,7 @@ class InspectedKey:
     ca_records: Records | None = None
     is_revoked: bool = False
     noted_issuer_id: str | None = None
+    leaves_old_key: bool = False
 
 
 @dataclass(frozen=True)
@@ -131,10 +136,17 @@ def build_options(item: KeyItem) -> KeyOptions:
 
 
 def plan_all(
-    keys: Sequence[InspectedKey], criteria: Criteria, vault: Vault | None, host: str, inventory_hosts: Collection[str]
+    keys: Sequence[InspectedKey],
+    criteria: Criteria,
+    vault: Vault | None,
+    host: str,
+    inventory_hosts: Collection[str],
+    read_shared_keys: ReadSharedKeys,
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys))
+    records = _add_fresh_successors(records, keys, vault)
+    keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
     planned = [_plan(key, records, None, criteria) for key in keys]
@@ -143,8 +155,12 @@ def plan_all(
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
     obstacles = token_removal.find_obstacles(vault, [host], inventory_hosts, to_replace)
     for index, key in enumerate(planned):
-        if key.key in obstacles:
-            planned[index] = _plan(key.inspected, records, None, criteria, obstacles[key.key].explain_refusal())
+        if key.key not in obstacles:
+            continue
+        declared = switch_guard.select_sharers(key.inspected.item, obstacles[key.key].users, read_shared_keys)
+        obstacle = switch_guard.narrow(obstacles[key.key], key.inspected.item, key.row, declared)
+        if obstacle:
+            planned[index] = _plan(key.inspected, records, None, criteria, obstacle.explain_refusal())
 
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
     if vault is None or not candidates:
@@ -152,14 +168,39 @@ def plan_all(
     sharers = shared_keys.find_sharers(vault, host, candidates, inventory_hosts)
     for index, key in enumerate(planned):
         if key.row["key_id"] in sharers:
-            planned[index] = _plan(key.inspected, records, sharers[str(key.row["key_id"])], criteria)
+            undeclared = _omit_declared(key.inspected, sharers[str(key.row["key_id"])], read_shared_keys)
+            planned[index] = _plan(key.inspected, records, undeclared, criteria)
     return planned
+
+
+def _omit_declared(key: InspectedKey, sharers: Sharers | None, read_shared_keys: ReadSharedKeys) -> Sharers | None:
+    """Return the sharers without those of the key's shared HSM, which get its successor too."""
+    if sharers is None:
+        return None
+    declared = set(switch_guard.select_sharers(key.item, [*sharers.using, *sharers.replaced], read_shared_keys))
+    return Sharers(
+        using=tuple(host for host in sharers.using if host not in declared),
+        replaced=tuple(host for host in sharers.replaced if host not in declared),
+    )
+
+
+def _add_fresh_successors(records: KeyRecords, keys: Sequence[InspectedKey], vault: Vault | None) -> KeyRecords:
+    """Return the records with what the hosts of a shared HSM have noted about the successors of its banned keys."""
+    successors = []
+    for key in keys:
+        if key.item["shared_hsm"] and key.row["next_key_id"] and key.row["key_id"] in records.ban_times:
+            successors.append(key.row["next_key_id"])
+    if vault is None or not successors:
+        return records
+    return replace(records, fresh_successors=fresh_successors.find(vault, successors))
 
 
 def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
     """Return whether a key is due or has a successor. A stolen key is exempt, since check mode stores no ban."""
     if key.row["key_id"] is None or key.row["key_id"] in criteria.compromised:
         return False
+    if key.inspected.item["shared_hsm"] and key.row["next_key_id"]:
+        return False  # its users are read once, by the host that generates it, and again before the switch
     return key.plan.state in ("due", "shared", "waiting", "ready") and key.plan.step is not key_plans.NextStep.DISCARD
 
 
@@ -219,6 +260,7 @@ def _plan(
         banned=records.ban_times.get(key_id),
         successor_generated=records.generation_times.get(next_key_id),
         is_successor_banned=next_key_id in records.ban_times,
+        is_successor_fresh=(key_id, next_key_id) in records.fresh_successors,
         token_refusal=token_refusal,
     )
     sharers = sharers or key.sharers
@@ -228,7 +270,7 @@ def _plan(
     plan = key_plans.plan_key(key.options, _build_host_facts(key), vault, criteria)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     warnings = list(plan.warnings)
-    if not key.is_delivered:
+    if not (key.is_delivered or key.leaves_old_key):
         warnings.extend(predecessor_plans.list_warnings(row, records))
     return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
 

@@ -22,6 +22,9 @@ class Modules(Protocol):
     def rotate(self, items: Sequence[Any], state: str, inspection: AnyHostReply | None) -> TaskResult:
         """Run key_rotation, with the host's inspection of exactly these items if there is one."""
 
+    def agree(self, items: Sequence[Any], inspection: AnyHostReply) -> TaskResult:
+        """Have key_rotation prepare the switch of shared keys, with the host's inspection of exactly these items."""
+
     def remove(self, items: Sequence[Any]) -> TaskResult:
         """Run private_key for items with ``state: absent``."""
 

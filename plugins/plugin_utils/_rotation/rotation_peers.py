@@ -27,6 +27,8 @@ class Peers:
         list_results: Yields the name and the latest result of rotated_keys of each that has one.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
         uses_other_vault: Returns whether a host is known to use a different vault.
+        batch: The hosts that run this task now, and have not failed.
+        read_result: Returns a host's latest result of rotated_keys; empty if it has none.
     """
 
     exist: bool = False
@@ -35,6 +37,8 @@ class Peers:
     list_results: Callable[[], Iterable[tuple[str, Mapping[str, Any]]]] = tuple
     have_all_answered: Callable[[], bool] = lambda: True
     uses_other_vault: Callable[[str], bool] = lambda _host: False
+    batch: Collection[str] = ()
+    read_result: Callable[[str], Mapping[str, Any]] = lambda _host: {}
 
 
 def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:

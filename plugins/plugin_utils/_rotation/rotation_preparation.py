@@ -218,7 +218,8 @@ def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult)
     ``rotation_results.request_tasks`` treats it as in a real run.
     """
     if key.plan.step is NextStep.SWITCH:
-        state.mark_replaced(key.key, "rotated")
+        if key.key not in state.progress.shared:  # otherwise that depends on the other hosts
+            state.mark_replaced(key.key, "rotated")
         return
     requests = outcome.steps.get("requested", {}).get("results", ())
     gets_csr = any(row["changed"] for row in requests if row["key"] == key.row["next"])

@@ -25,6 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.ser
 
 #: The most groups of keys that one run tries again. Each attempt may interrupt their service.
 _MAX_RETRIES = 8
+#: The passes of a run over the keys on shared HSMs (shared_switches.py).
+FIRST_PASS, JOINING_PASS, SWITCHING_PASS = range(3)
 
 
 class UncertifiedKey(TypedDict):
@@ -74,6 +76,7 @@ class KeyProgress:
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
         is_shown: Its plan has been printed.
+        awaited: The hosts of its shared HSM for which its switch waits.
     """
 
     outcome: str = ""
@@ -86,6 +89,7 @@ class KeyProgress:
     is_confirmed: bool = False
     is_served: bool = False
     is_shown: bool = False
+    awaited: list[str] = field(default_factory=list)
 
 
 @dataclass
@@ -104,6 +108,10 @@ class Progress:
         outdated: The keys whose services or copies were out of date when the run began, until the role is told.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
         disks: The rows of disk_keys, once it has run.
+        shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode
+            generates none, so there it is the ID of the key itself.
+        shared_pass: The present pass over those keys.
+        needs_pass: Whether the role must start the next pass, once all hosts have finished this one.
     """
 
     is_first: bool = True
@@ -121,6 +129,9 @@ class Progress:
     outdated: list[str] = field(default_factory=list)
     crls: bool = False
     disks: list[disk_keys.Row] | None = None
+    shared: dict[str, str] = field(default_factory=dict)
+    shared_pass: int = FIRST_PASS
+    needs_pass: bool = False
     requests: Requests = field(default_factory=Requests)
 
     def of(self, key: str) -> KeyProgress:
@@ -156,6 +167,10 @@ def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]])
     requests = Requests(**state.pop("requests"))
     progress = Progress(**state)
     progress.is_first = False
+    if progress.needs_pass:
+        progress.needs_pass = False
+        progress.shared_pass += 1
+        return progress
 
     certify_problems = previous["certify_problems"]
     for row in requests.waiting:

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import shared_switches
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
@@ -39,8 +40,10 @@ def request_tasks(state: RotationState) -> None:
     requests = state.progress.requests
     has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
     requests.resumes = has_requests and not state.check_mode
+    shared_switches.end_task(state)
     for key in state.list_open(state.planned):
-        if state.planned[key].plan.step is NextStep.NONE:  # the next task need not inspect it
+        # The next task need not inspect it, unless another host may give it a successor.
+        if state.planned[key].plan.step is NextStep.NONE and key not in state.progress.shared:
             state.progress.of(key).is_stopped = True
 
 
@@ -147,6 +150,8 @@ def build_result(state: RotationState) -> TaskResult:
         outcome = "failed" if key_progress.error else key_progress.outcome
         if outcome:
             outcomes[key] = {"outcome": outcome, "key_id": key_progress.key_id, "error": key_progress.error}
+        if key_progress.awaited:
+            outcomes[key]["waits_for"] = key_progress.awaited
     rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
     result = {
         **build_changes(state),
@@ -169,7 +174,8 @@ def build_result(state: RotationState) -> TaskResult:
         message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
         errors[state.host] = isolation.build_error_row(OptionError(message))
     has_cards = bool(state.params["exports"] and result["switched"])
-    if needs_role or progress.crls or has_cards or errors:
+    has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
+    if needs_role or progress.crls or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
     if errors:
         result.update(isolation.build_failure(errors))

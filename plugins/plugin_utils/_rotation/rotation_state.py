@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.issuer_upkeep import Upkeep
@@ -46,12 +47,14 @@ class RotationState:
         undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone,
             or a declared key has taken over its certificate file.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
+        partners: By key reference, the other hosts of a shared key that this task may switch.
         instructions: What the operator must do for each successor that this task has left waiting.
     """
 
     params: Options = field(repr=False)
     host: str
     hosts: Sequence[str]
+    read_shared_keys: ReadSharedKeys
     vault: Vault | None
     policy: object = field(repr=False)
     check_mode: bool
@@ -72,6 +75,7 @@ class RotationState:
     discarded: set[str] = field(default_factory=set)
     prepared: set[str] = field(default_factory=set)
     switched: set[str] = field(default_factory=set)
+    partners: dict[str, list[str]] = field(default_factory=dict)
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -122,7 +126,7 @@ class RotationState:
     def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
         """Return the plans of these keys, without keeping them."""
         criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
-        return planned_keys.plan_all(inspected, criteria, self.vault, self.host, self.hosts)
+        return planned_keys.plan_all(inspected, criteria, self.vault, self.host, self.hosts, self.read_shared_keys)
 
     def accept_plans(self, keys: Iterable[str]) -> None:
         """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""
@@ -150,6 +154,7 @@ class RotationState:
             is_delivered=progress.outcome == "delivered",
             sharers=self.sharers.get(row["key_id"] or ""),
             ca_records=self.upkeep.records.get(key),
+            leaves_old_key=key in self.progress.shared and progress.key_id is not None,
         )
 
     def begin_step(self, keys: Sequence[str], last_module: str | None = None) -> None:

@@ -45,6 +45,8 @@ def switch(state: RotationState, modules: Modules) -> None:
 
 
 def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
+    if key.plan.step is NextStep.SWITCH and key.key in state.progress.shared and key.key not in state.partners:
+        return False
     was_announced = key.plan.step is NextStep.FINISH and state.progress.of(key.key).is_served
     return not (key.key in state.switched or was_announced or state.is_waiting_for_issuer(key.key))
 

@@ -260,7 +260,8 @@ def _list_unarchived_decryption_keys(state: RotationState) -> list[str]:
         if row["state"] != "due" or row["usage"] not in NONSIGNING or state.progress.of(key).is_stopped:
             continue
         is_in_vault = state.items.is_archived(key) and key not in state.progress.unrecorded
-        if not (is_in_vault or state.items.rotated[key]["split_shared"]):
+        item = state.items.rotated[key]
+        if not (is_in_vault or item["split_shared"] or item["shared_hsm"]):
             key_ids.append(str(row["key_id"]))
     return key_ids
 

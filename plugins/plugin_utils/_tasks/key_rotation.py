@@ -10,12 +10,13 @@ and the vault notes the new location of each archived key. The next run writes a
 
 With ``state: announced``, the services use the new keys, so the old signing keys are destroyed.
 
-A key on a token that another host uses is neither replaced nor destroyed (token_removal.py).
+A key on a token that another host uses is neither replaced nor destroyed (token_removal.py), unless that host
+takes part in the switch (switch_guard.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
@@ -37,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows, switch_guard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
     CheckedRow,
@@ -47,9 +48,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 
 _InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
+#: By key reference, the other hosts that take part in the switch of a shared key.
+_Partners = Mapping[str, Collection[str]]
 
 
-def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None = None) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options], reply: _InspectionReply | None = None, partners: _Partners | None = None
+) -> TaskResult:
     """Replace keys with the new keys that are ready, or finish earlier rotations.
 
     Rotations are finished with ``state: announced``, which means that the services now use the new keys.
@@ -57,6 +62,7 @@ def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None =
     Args:
         reply: The host's inspection of these keys, if the caller has just received it.
     """
+    token_users.require_vault(task.vault, task.params["keys"])
     for item in task.params["keys"]:
         age_options.check(item)
     if reply is None:
@@ -65,31 +71,57 @@ def run(task: ControllerTask[protocol.Options], reply: _InspectionReply | None =
     if task.params["state"] == "announced":
         return _finish_rotations(task, reply, rows)
 
-    verdicts = {row["key"]: row["verdict"] for row in rows if "verdict" in row}
-    verdicts_for_host = {}
-    for key, verdict in verdicts.items():
-        verdicts_for_host[key] = protocol.CertificateVerdict(digest=verdict.digest, problem=verdict.problem)
-    result = _switch(task, reply, rows, verdicts_for_host)
+    return _add_verdicts(_switch(task, reply, rows, partners or {}), rows)
 
+
+def agree(task: ControllerTask[protocol.Options], reply: _InspectionReply) -> TaskResult:
+    """Check the successors of shared keys as for a switch, and have the host record that it is ready for them."""
+    rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
+    ready = [row for row in rows if row["state"] == "ready"]
+    key_ids = [get_next_key_id(row) for row in ready]
+    with task.log.refusals_recorded("rotate", key_ids):
+        request = _check_successors(task, rows, _read_revisions(task, key_ids))
+        agreed = task.call(protocol.AGREE, request)
+    results = rotation_rows.check_result_rows(task.params["keys"], agreed)
+    return _add_verdicts({**agreed.raw, "results": results}, rows)
+
+
+def _add_verdicts(result: TaskResult, rows: Iterable[CheckedRow]) -> TaskResult:
+    """Return a result with the problems and warnings of the successors' certificates."""
     warnings = list(result.get("warnings") or [])
     refused = []
-    for verdict in verdicts.values():
-        warnings.extend(verdict.warnings)
-        if verdict.problem:
-            refused.append(verdict.problem)
+    for row in rows:
+        if "verdict" in row:
+            warnings.extend(row["verdict"].warnings)
+            if row["verdict"].problem:
+                refused.append(row["verdict"].problem)
     return {**result, "refused_certificates": refused, "warnings": warnings}
 
 
+def _check_successors(
+    task: ControllerTask[protocol.Options], rows: Sequence[CheckedRow], revisions: RevisionsByKey
+) -> protocol.SwitchRequest:
+    """Refuse successors that are banned or lack an archive, store their certificates, and return the host's proof."""
+    ready = [row for row in rows if row["state"] == "ready"]
+    bans.require_not_banned(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
+    if task.vault and not task.check_mode:
+        _store_certificates(task, ready)
+    confirmed = _confirm_archives(task, [row for row in ready if row["needs_archive"]], revisions)
+    verdicts = {}
+    for row in rows:
+        if "verdict" in row:
+            verdict = row["verdict"]
+            verdicts[row["key"]] = protocol.CertificateVerdict(digest=verdict.digest, problem=verdict.problem)
+    return protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts)
+
+
 def _switch(
-    task: ControllerTask[protocol.Options],
-    reply: _InspectionReply,
-    rows: list[CheckedRow],
-    verdicts: dict[str, protocol.CertificateVerdict],
+    task: ControllerTask[protocol.Options], reply: _InspectionReply, rows: list[CheckedRow], partners: _Partners
 ) -> TaskResult:
     """Have the host replace its keys with the new keys that are ready, and record the replacements.
 
     The new keys must not be banned, and must be archived where that is required. ``rows`` is the host's report on its
-    keys, and ``verdicts`` has the outcome of validating each new certificate, by key location.
+    keys.
     """
     ready = [row for row in rows if row["state"] == "ready"]
     to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
@@ -103,16 +135,12 @@ def _switch(
 
     with task.log.refusals_recorded("rotate", [get_next_key_id(row) for row in ready]):
         revisions = _read_revisions(task, key_ids)
-        bans.require_not_banned(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
-        _require_unshared(task, ready)
-        if task.vault and not task.check_mode:
-            _store_certificates(task, ready)
-        confirmed = _confirm_archives(task, [row for row in ready if row["needs_archive"]], revisions)
-
+        _require_unshared(task, ready, partners)
+        request = _check_successors(task, rows, revisions)
         if task.check_mode or not to_switch:
             predicted = [_predict_row(row) for row in rows]
             return {**reply.raw, "changed": bool(to_switch), "results": predicted, "diff": diff}
-        switch_reply = task.call(protocol.SWITCH, protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts))
+        switch_reply = task.call(protocol.SWITCH, request)
         results = rotation_rows.check_result_rows(task.params["keys"], switch_reply)
 
     # This includes keys that an earlier run has switched, perhaps without its event: a duplicate is better than none.
@@ -128,20 +156,35 @@ def _switch(
     return result
 
 
-def _require_unshared(task: ControllerTask[protocol.Options], rows: Iterable[CheckedRow]) -> None:
+def _require_unshared(task: ControllerTask[protocol.Options], rows: Sequence[CheckedRow], partners: _Partners) -> None:
     """Raise RotationRefused if a switch would relabel or destroy a key on a token that another host may use."""
     keys = {row["key"]: row["key_id"] for row in rows if row["key_id"]}
-    for obstacle in token_removal.find_obstacles(task.vault, [task.host], task.hosts, keys).values():
-        raise obstacle.explain_refusal()
+    obstacles = token_removal.find_obstacles(task.vault, [task.host], task.hosts, keys)
+    items = {item["key"]: item for item in task.params["keys"]}
+    for row in rows:
+        key = row["key"]
+        if key in obstacles:
+            remaining = switch_guard.narrow(obstacles[key], items[key], row, partners.get(key, ()))
+            if remaining:
+                raise remaining.explain_refusal()
 
 
 def _record_token_keys(task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row]) -> None:
-    """Note the new keys on tokens. Of the old keys, the location notes have those that are archived."""
+    """Note the new keys on tokens. Of the old keys, the location notes have those that are archived.
+
+    A key on a shared HSM is noted when its rotation is finished. Until then, no other host destroys the old one.
+    """
+    shared = _list_shared(task)
     keys = {}
     for row in rows:
         new_key_id, _old_key_id = get_key_ids(row)
-        keys[row["key"]] = new_key_id
+        if row["key"] not in shared:
+            keys[row["key"]] = new_key_id
     token_users.record(task.vault, task.host, keys)
+
+
+def _list_shared(task: ControllerTask[protocol.Options]) -> set[str]:
+    return {item["key"] for item in task.params["keys"] if item["shared_hsm"]}
 
 
 def _show_recipients(
@@ -220,6 +263,9 @@ def _finish_rotations(
 
     if task.vault:
         key_notes.add_replacements(task.vault, task.host, [_describe_switch(row) for row in switched])
+        shared = _list_shared(task)
+        finished = {row["key"]: str(row["key_id"]) for row in switched if row["key"] in shared}
+        token_users.record(task.vault, task.host, finished)
     if task.vault and destructions:  # the event is written before the keys are destroyed
         event_keys = host_claims.list_event_keys(task.vault, task.host, destructions, revisions)
         task.log.write("rotate", "success", event_keys)

@@ -72,6 +72,7 @@ def run(
         unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
     """
+    token_users.require_vault(task.vault, task.params["keys"])
     for item in task.params["keys"]:
         age_options.check(item)
         if task.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession

@@ -10,6 +10,7 @@
 4. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
    certificates of the keys that stay (provisioned_keys.py). Archive the keys that are about to be replaced.
 5. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
+   A key on a shared HSM is switched only when all its hosts are ready (shared_switches.py).
 6. Remove the old keys whose retention period has passed.
 7. Check the disks, and replace their keys that are due, once per run (disk_keys.py).
 
@@ -59,6 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     rotation_results,
     rotation_steps,
     rotation_survey,
+    shared_switches,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
@@ -113,6 +115,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
     items = RotationItems(params, task.host, task.warn)
+    token_users.require_vault(task.vault, items.rotated.values())
     declared_disks.validate(params["disks"])
     declared = [item["key"] for item in params["keys"]] + [item["device"] for item in params["disks"]]
     rotation_peers.require_known_paths(params["only"], declared, peers)
@@ -128,6 +131,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
         params=params,
         host=task.host,
         hosts=task.hosts,
+        read_shared_keys=task.read_shared_keys,
         vault=task.vault,
         policy=task.policy,
         check_mode=task.check_mode,
@@ -148,12 +152,13 @@ def _advance(task: _Task, state: RotationState, peers: Peers, shared_call: Share
     if state.progress.is_first:
         _record_findings(task, state)
     state.accept_plans(state.planned)
+    shared_switches.begin_task(state, peers, task.lockstep)
     if rotation_survey.must_wait(state, peers):
         state.progress.requests.resumes = True
         return
     rotation_survey.show_plans(state)
 
-    _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state)))
+    _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state), peers))
     rotation_results.request_tasks(state)
     if state.progress.disks is None:
         result = isolation.capture_failure(lambda: _rotate_disks(task, state, shared_call.volumes))  # 7
@@ -212,7 +217,7 @@ def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> 
             is_repeated = True
 
 
-def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False) -> None:
+def _execute(state: RotationState, modules: _Modules, peers: Peers, is_repeated: bool = False) -> None:
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.finish(state, modules)  # 2
@@ -222,9 +227,12 @@ def _execute(state: RotationState, modules: _Modules, is_repeated: bool = False)
     rotation_steps.discard(state, modules)  # 3
     rotation_preparation.prepare(state, modules)  # 4
     _record_owners(state)
+    shared_switches.agree(state, modules)
+    shared_switches.decide(state, peers)
     rotation_steps.switch(state, modules)  # 5
     if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
-        _execute(state, modules)  # a key whose earlier rotation is now finished is due again
+        state.partners.clear()
+        _execute(state, modules, peers)  # a key whose earlier rotation is now finished is due again
     rotation_steps.retire(state, modules)  # 6
 
 
@@ -260,8 +268,9 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     if not state.criteria.compromised:
         key_rotation_info.require_vault(task, [key.row for key in planned])
     if not task.check_mode:
-        found = {key.key: key.row["key_id"] for key in planned if key.row["key_id"]}
-        token_users.record(task.vault, task.host, found)
+        # The host uses the old key of a shared HSM until its services have the new one.
+        settled = [key for key in planned if not (key.inspected.item["shared_hsm"] and key.row["state"] == "switched")]
+        token_users.record(task.vault, task.host, {key.key: key.row["key_id"] for key in settled if key.row["key_id"]})
     state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})
@@ -329,7 +338,12 @@ class _Modules:
         return self._build_task(self._state.calls.bind(module, items), keys=list(items), **options)
 
     def rotate(self, items: Sequence[Any], state: str, inspection: AnyHostReply | None) -> TaskResult:
-        return key_rotation.run(self._build_module_task("key_rotation", items, state=state), inspection)
+        return key_rotation.run(
+            self._build_module_task("key_rotation", items, state=state), inspection, self._state.partners
+        )
+
+    def agree(self, items: Sequence[Any], inspection: AnyHostReply) -> TaskResult:
+        return key_rotation.agree(self._build_module_task("key_rotation", items), inspection)
 
     def remove(self, items: Sequence[Any]) -> TaskResult:
         return private_key.run(self._build_module_task("private_key", items))

@@ -43,7 +43,7 @@ _FLAGS = {
     "extractable": 0x162,
     "modifiable": 0x170,
 }
-_CLASSES = {1: "certificate", 2: "public key", 3: "private key", 4: "secret key"}
+_CLASSES = {0: "data", 1: "certificate", 2: "public key", 3: "private key", 4: "secret key"}
 _CURVES = {"secp256r1": ec.SECP256R1(), "secp384r1": ec.SECP384R1()}
 #: SoftHSM's RFC4880.h and SecureDataManager.cpp.
 _BASE_ITERATIONS = 1500

@@ -11,7 +11,7 @@
 4. Generate all new keys as drafts: in the session, or under a temporary label. If the token cannot generate, wrap or
    sign, the task fails here, before any key is changed.
 5. Store the CSR of a nonsigning key in the state directory, since the key never signs again (stored_csrs.py). On a
-   card it never signs at all, and csr writes an unsigned CSR.
+   card it never signs at all, and csr writes an unsigned CSR. A shared HSM gets a copy (shared_csrs.py).
 6. Read each key pair back and give it its label; only then destroy the old key.
 7. Check the labels again, since another host that shares the token holds a different lock.
 """
@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
     generation_checks,
     generation_options,
+    shared_csrs,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
     get_options,
@@ -156,6 +157,7 @@ class TokenStorage(GeneratingStore):
     def _clean_up_killed_runs(self, token: OpenToken) -> None:
         """Destroy the unfinished objects, orphaned public keys and replaced keys that killed runs have left."""
         self.warnings += token.remove_leftovers()
+        shared_csrs.remove_orphans(token)
         private_ids = {item.object_id for item in token.objects if item.kind == "private_key"}
         ids_by_label = {}
         for key in token.requested_keys:
@@ -258,11 +260,23 @@ class TokenStorage(GeneratingStore):
 
     def _warn_if_csr_missing(self, decision: PlannedAction) -> None:
         """Add a warning if no CSR was stored when the existing key was generated, since it cannot sign one now."""
-        if self._stored_csrs.read(decision.required_key.facts.key_id) is None:
+        if self._stored_csrs.read(decision.required_key.facts.key_id) is None and not self._has_shared_csr(decision):
             self.warnings.append(
                 f"{decision.spec.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
                 "Have its certificate issued from its public key, or replace the key"
             )
+
+    def _has_shared_csr(self, decision: PlannedAction) -> bool:
+        key = decision.required_key
+        token = self._get_open_token(decision.spec)
+        return shared_csrs.read(token, get_pair(key).private.object_id, key.facts.key_id) is not None
+
+    def _share_stored_csr(self, decision: PlannedAction) -> None:
+        """Give a shared HSM the CSR of a key that was generated before it was declared as shared."""
+        key = decision.required_key
+        stored = self._stored_csrs.read(key.facts.key_id)
+        if stored and stored[1] and not self._has_shared_csr(decision):
+            shared_csrs.write(self._get_open_token(decision.spec), get_pair(key).private.object_id, stored[0])
 
     def _check_probe_findings(self, token: OpenToken, spec: KeySpec) -> None:
         """Raise UnsafeTokenRefused if the token fails a security test that the user has not chosen to ignore."""
@@ -312,6 +326,8 @@ class TokenStorage(GeneratingStore):
         for decision in decisions:
             if decision.action == "remove":
                 self._destroy_existing_key(decision)
+            elif decision.action == "keep" and get_options(decision.spec).is_shared:
+                self._share_stored_csr(decision)
         return [(decision, self._find_resulting_key(decision, generated.get(decision))) for decision in decisions]
 
     def _find_resulting_key(self, decision: PlannedAction, generated: ExistingKey | None) -> ExistingKey | None:
@@ -371,6 +387,9 @@ class TokenStorage(GeneratingStore):
                 csr_options = cast(RequestOptions, get_options(decision.spec).request)  # only then does a draft sign
                 with key_in_errors(decision.spec.key):
                     csrs[draft.key_id] = self._stored_csrs.sign(csr_options, draft)
+                    if get_options(decision.spec).is_shared:
+                        token = self._get_open_token(decision.spec)
+                        shared_csrs.write(token, draft.object_id.hex(), csrs[draft.key_id])
         self._stored_csrs.store(csrs)
 
     def _install_draft(self, decision: PlannedAction, draft: Draft) -> ExistingKey:
@@ -394,6 +413,7 @@ class TokenStorage(GeneratingStore):
             permit = decision.required_permit
             old = decision.required_key
             key_removal.destroy_on_token(permit, old.facts, get_pair(old))
+            shared_csrs.remove_orphans(self._get_open_token(decision.spec))
         self._stored_csrs.remove(old.facts.key_id)
 
     def _check_labels(self, generated: dict[PlannedAction, ExistingKey]) -> None:

@@ -30,6 +30,7 @@ class TokenSpec:
         request: The options for the CSR of a nonsigning key.
         accept_findings: The security checks that the token may fail.
         sealed: The key's attributes cannot be modified. A successor that signs is sealed only when it is activated.
+        is_shared: Other hosts use the same token, and need the key's CSR too.
     """
 
     uri: TokenUri
@@ -39,6 +40,7 @@ class TokenSpec:
     request: RequestOptions | None = field(compare=False)
     accept_findings: tuple[str, ...]
     sealed: bool = True
+    is_shared: bool = False
 
 
 def get_options(spec: KeySpec) -> TokenSpec:
@@ -89,4 +91,4 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
         )
 
     pin = session.choose_pin(item.get("pin"), uri)
-    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed)
+    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed, bool(item.get("shared_hsm")))

@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import toke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import shared_csrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
@@ -197,7 +198,8 @@ class TokenKeys(ProvingStore):
 
         stored = self._stored_csrs.read(facts.key_id)
         if stored is None:
-            return TokenKey(facts, pair.private.handle)
+            shared = shared_csrs.read(token, pair.private.object_id, facts.key_id)
+            return TokenKey(facts, pair.private.handle, stored_csr=shared)
         pem, content, path = stored
         if content is None or content.key_id != facts.key_id:
             raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {path}")

@@ -1,0 +1,228 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Replace a key on a shared HSM for all its hosts at once (ADR 0037).
+
+The role makes three passes. Each starts when all hosts have finished the last, and the HSM's lock orders their tasks.
+
+1. A host whose key is due generates the successor, unless there is one. It gets its own certificate, and *agrees*.
+2. So do the hosts that found no successor in the first pass.
+3. The first host that finds all sharers ready switches. The others find their agreed key in use, and follow.
+
+- A sharer is a host that the vault knows to use the key, and whose item has the same ``shared_hsm``.
+- A host is ready only for this run, and only by its result of the second pass. So all hosts decide alike in the third.
+- A banned key is switched without the hosts that are not ready.
+- After a kill, the next run plans from the token and from each host's agreement (module_utils/_rotation/key_switch.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import fresh_successors, switch_guard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
+    FIRST_PASS,
+    JOINING_PASS,
+    SWITCHING_PASS,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+
+_REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
+
+
+def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None:
+    """Bring the progress of the shared keys up to date with what other hosts have done to them."""
+    progress = state.progress
+    if progress.is_first:
+        for location in state.list_open(state.planned):
+            key = state.planned[location]
+            if key.row["key_id"] and shared_hsms.read_item(key.inspected.item):
+                progress.shared[location] = ""
+        if not peers.exist or state.params["previous"] is None:  # no other host can get ready
+            progress.shared_pass = SWITCHING_PASS
+
+    for key in _list_shared(state):
+        if peers.exist and not is_in_lockstep and key.plan.step in _REPLACING_STEPS and not key.plan.is_banned:
+            progress.fail(key.key, _explain_strategy(key))
+        elif not state.check_mode:
+            _catch_up(state, key)
+
+
+def _list_shared(state: RotationState) -> list[PlannedKey]:
+    return [state.planned[key] for key in state.list_open(state.progress.shared)]
+
+
+def _explain_strategy(key: PlannedKey) -> RotationRefused:
+    remedy = offer("Run the playbook with -e keyops_serial=100%", "repeat", keyops_serial="100%")
+    return RotationRefused(
+        f"{key.key} is on a shared HSM, whose hosts must switch together, but this play's strategy lets them run "
+        f"apart. {remedy}, or set strategy: linear in your own play"
+    )
+
+
+def _catch_up(state: RotationState, key: PlannedKey) -> None:
+    """Take over a successor or a switch that is another host's work."""
+    row = key.row
+    progress = state.progress.of(key.key)
+    agreed = state.progress.shared[key.key]
+    if row["key_id"] == agreed:
+        progress.is_replaced = True
+    if row["next_key_id"] and row["next_key_id"] == agreed:
+        state.prepared.add(key.key)
+    elif row["next_key_id"] and progress.is_replaced:
+        progress.is_replaced = False
+        progress.asked = None
+    _record_owed_replacement(state, key)
+
+
+def _record_owed_replacement(state: RotationState, key: PlannedKey) -> None:
+    """Note that this host's key is replaced too, if the others have switched without it."""
+    row = key.row
+    if state.vault is None or row["other_key_id"] is None or row["state"] == "switched":
+        return
+    for note in key_notes.read_replacements(state.vault, [row["other_key_id"]]):
+        if note["successor"] == row["key_id"]:
+            replacement: Any = {"key": key.key, "key_id": row["key_id"], "old_key_id": row["other_key_id"]}
+            key_notes.add_replacements(state.vault, state.host, [replacement])
+            return
+
+
+def agree(state: RotationState, modules: Modules) -> None:
+    """Have the host record that it is ready for the successors of its shared keys."""
+    _record_fresh_successors(state)
+    keys = []
+    for key in state.select(NextStep.SWITCH):
+        if key.key not in state.progress.shared or state.is_waiting_for_issuer(key.key):
+            continue
+        if state.progress.shared[key.key] != _name_switch(state, key):
+            keys.append(key.key)
+    if not keys:
+        return
+
+    def work(items: Sequence[Any]) -> TaskResult:
+        return modules.agree(items, state.inspections.build_reply(item["key"] for item in items))
+
+    state.begin_step(keys)
+    state.run_isolated(state.list_items(keys), work)
+    state.end_step(keys)
+
+
+def _record_fresh_successors(state: RotationState) -> None:
+    for location in state.progress.shared:
+        key = state.planned.get(location)
+        if state.vault and key and key.plan.is_banned and key.row["next_key_id"] in state.progress.fresh_key_ids:
+            fresh_successors.record(state.vault, str(key.row["key_id"]), str(key.row["next_key_id"]))
+
+
+def _name_switch(state: RotationState, key: PlannedKey) -> str:
+    """Return the value of ``Progress.shared`` with which a host states that it is ready for a key's switch."""
+    return str(key.row["key_id"] if state.check_mode else key.row["next_key_id"])
+
+
+def decide(state: RotationState, peers: Peers) -> None:
+    """In the last pass, release the shared keys whose hosts are all ready for the switch, and stop the others."""
+    if state.vault is None or state.progress.shared_pass != SWITCHING_PASS:
+        return
+    for key in _list_shared(state):
+        if not _is_prepared(state, key):
+            continue
+        key_id = str(key.row["key_id"])
+        users = token_users.find(state.vault, [key_id], state.hosts)[key_id] - {state.host}
+        sharers = switch_guard.select_sharers(key.inspected.item, users, state.read_shared_keys)
+        if sharers and not key.plan.is_banned and _wait_for_sharers(state, key, sharers, peers):
+            continue
+
+        state.partners[key.key] = sharers
+        if not state.check_mode:
+            for host in (state.host, *sharers):
+                token_users.record_successor(state.vault, host, key.key, key_id, str(key.row["next_key_id"]))
+        elif key.plan.step is NextStep.SWITCH:
+            state.mark_replaced(key.key, "rotated")
+
+
+def _is_prepared(state: RotationState, key: PlannedKey) -> bool:
+    """Return whether this host has all that it needs for a key's successor; in check mode, whether it would have."""
+    progress = state.progress.of(key.key)
+    if state.check_mode and progress.outcome == "rotated":
+        return key.plan.step in _REPLACING_STEPS
+    return key.plan.step is NextStep.SWITCH and not (progress.is_replaced or state.is_waiting_for_issuer(key.key))
+
+
+def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[str], peers: Peers) -> bool:
+    """Stop a key if one of its hosts is not ready, and return whether that is so."""
+    switch = _name_switch(state, key)
+    batch = set(peers.batch)
+    absent = [host for host in sharers if host not in batch]
+    unready = [host for host in sharers if host in batch and not _is_ready(peers.read_result(host), switch)]
+    if not (absent or unready):
+        if state.progress.shared[key.key] == switch:
+            return False
+        unready = [state.host]  # it got ready too late, so the others may already have stopped
+
+    message = _explain_waiting(key, absent, unready)
+    progress = state.progress.of(key.key)
+    progress.awaited = sorted([*absent, *unready])
+    if key.plan.is_urgent or any(reason.is_overdue for reason in key.plan.reasons):
+        state.progress.fail(key.key, RotationRefused(f"{message}. It is overdue: {key.plan.describe_reasons()}"))
+    else:
+        progress.outcome = "waiting"
+        progress.is_stopped = True
+        state.warnings.append(f"{escape_controls(state.host)}: {message}")
+    return True
+
+
+def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
+    """Return whether a host's latest result shows that it has finished the second pass, and is ready for a switch."""
+    progress = result.get("progress")
+    if not progress or switch not in progress["shared"].values():
+        return False
+    if progress["shared_pass"] == JOINING_PASS:
+        return bool(progress["needs_pass"])
+    return bool(progress["shared_pass"] == SWITCHING_PASS)
+
+
+def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[str]) -> str:
+    """Return for whom the switch of a key waits, with the remedy."""
+    causes = []
+    if absent:
+        causes.append(f"{format_hosts(absent)} (outside this run or batch, or failed)")
+    if unready:
+        causes.append(f"{format_hosts(unready)} (not ready; see its own messages)")
+    remedy = offer("Run the playbook rotate for all hosts of the key together", "run", playbook="rotate")
+    return (
+        f"the switch of {escape_controls(key.key)} waits for {' and '.join(causes)}. The old key stays in use. "
+        f"{remedy}. Retire a host that no longer exists with the playbook retire_host"
+    )
+
+
+def end_task(state: RotationState) -> None:
+    """State for which switches this host is ready, and ask for the next pass if this one is finished."""
+    progress = state.progress
+    if progress.shared_pass == SWITCHING_PASS:
+        return
+
+    progress.shared = dict.fromkeys(progress.shared, "")
+    keys = _list_shared(state)
+    for key in keys:
+        if state.check_mode and key.plan.step is NextStep.FINISH:  # its prediction is complete
+            progress.of(key.key).is_stopped = True
+        # Check mode cannot show a host the successor that another would generate.
+        is_presumed_ready = state.check_mode and progress.of(key.key).outcome != "waiting"
+        if is_presumed_ready or _is_prepared(state, key):
+            progress.shared[key.key] = _name_switch(state, key)
+    has_work = bool(keys) if progress.shared_pass == FIRST_PASS else any(progress.shared.values())
+    progress.needs_pass = has_work and not progress.requests.resumes

@@ -1,0 +1,33 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which other users of a key on a token keep a host from replacing it (token_removal.py has the rule).
+
+Two kinds of users do not: the hosts that replace the key together with this one, and all others if the item has
+``split_shared`` and the switch only relabels the old key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import Obstacle
+
+
+def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared_hsms.ReadSharedKeys) -> list[str]:
+    """Return those of the hosts that declare the item's key with the same ``shared_hsm``."""
+    shared_key = shared_hsms.read_item(item)
+    if shared_key is None:
+        return []
+    return sorted(host for host in hosts if shared_key in read_shared_keys(host))
+
+
+def narrow(obstacle: Obstacle, item: KeyItem, row: InspectionRow, sharers: Collection[str]) -> Obstacle | None:
+    """Return what remains of the obstacle to a key's switch if the ``sharers`` take part in it, or None."""
+    # With destroy_unarchived, a key that is declared to decrypt but only signs would be destroyed.
+    keeps_old_key = row["usage"] in NONSIGNING and bool(row["archived"] or not item["destroy_unarchived"])
+    return obstacle.without(obstacle.users if item["split_shared"] and keeps_old_key else sharers)

@@ -1,0 +1,300 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Hosts that declare one key on one SoftHSM2 token, through the real playbooks. The token's files are read directly."""
+
+from __future__ import annotations
+
+import itertools
+import os
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from cryptography import x509
+from simulation import pki
+from simulation.faults import Fault
+from simulation.hosts import TOKEN_DECRYPTION_KEY, TOKEN_KEYS, TOKEN_TLS_KEY
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+pytestmark = pytest.mark.needs("softhsm2")
+BOTH_KEYS = pytest.mark.parametrize("name", TOKEN_KEYS)
+
+
+class Cluster:
+    """Hosts with one token, which each declare the key ``name``."""
+
+    def __init__(self, simulation, name=TOKEN_TLS_KEY, size=2):
+        self.world = simulation.world
+        self.world.office.add_wrapping_keys()
+        self.name = name
+        self.hosts = []
+        for _ in range(size):
+            self.add_host()
+
+    def add_host(self):
+        host = self.world.add_host()
+        host.add_token()
+        if self.hosts:
+            host.token = self.hosts[0].token
+        host.add_item(self.name)["shared_hsm"] = "cluster"
+        self.hosts.append(host)
+        return host
+
+    def set_options(self, **options):
+        for host in self.hosts:
+            host.items[self.name].update(options)
+
+    def play(self, playbook, limit=None, check_mode=False, fault=None, **variables):
+        self.world.clock.advance(minutes=1)
+        run = Run(playbook, variables, limit, check_mode)
+        with mock.patch.dict(os.environ, self.world.build_environment()):
+            if fault:
+                return fault.play(playbooks.play, self.world, run)
+            return playbooks.play(self.world.build_site(), run)
+
+    def run(self, playbook, limit=None, **variables):
+        outcome = self.play(playbook, limit, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def provision(self, limit=None):
+        self.run("provision", limit)
+        for host in self.hosts:
+            host.configure_services()
+        return self.read_keys()[self.name]
+
+    def read_keys(self):
+        """Return the IDs of the token's private keys by label."""
+        keys = [found for found in self.hosts[0].token.read_objects() if found.private_key]
+        ids = {key.label: pki.compute_key_id(key.private_key.public_key()) for key in keys}
+        assert len(ids) == len(keys)
+        return ids
+
+    def read_served(self, host):
+        return read_key_id(host.manager.get_served_path(self.name))
+
+    def assert_replaced(self, old_id):
+        """Check that all hosts serve one new key, and that only a decryption key is kept."""
+        keys = self.read_keys()
+        new_id = keys.pop(self.name)
+        assert new_id != old_id
+        assert keys == ({f"{self.name}.{old_id[:16]}": old_id} if self.name == TOKEN_DECRYPTION_KEY else {})
+        for host in self.hosts:
+            assert self.read_served(host) == read_key_id(host.items[self.name]["certificate"]) == new_id
+            assert not list(host.keys_dir.glob("*.next")) and not list(host.disk.glob("state/rotations/*"))
+
+
+def read_key_id(path):
+    return pki.compute_key_id(x509.load_pem_x509_certificate(Path(path).read_bytes()).public_key())
+
+
+def start(simulation, name=TOKEN_TLS_KEY, days=0):
+    cluster = Cluster(simulation, name)
+    key_id = cluster.provision()
+    simulation.world.clock.advance(days=days)
+    return cluster, key_id
+
+
+@pytest.mark.system
+@BOTH_KEYS
+def test_hosts_get_one_key_and_replace_it_together(simulation, name):
+    cluster, key_id = start(simulation, name, days=61)
+    assert cluster.read_keys() == {name: key_id}
+    assert [cluster.read_served(host) for host in cluster.hosts] == [key_id, key_id]
+    assert cluster.run("rotate", check_mode=True).changed
+
+    outcome = cluster.run("rotate")
+
+    cluster.assert_replaced(key_id)
+    assert outcome.screen.count(": rotated") == 2
+    for playbook in ("rotate", "provision"):
+        assert not cluster.run(playbook).changed
+    assert "is stored in 2 locations" not in cluster.run("audit").output
+
+
+def test_switch_waits_for_a_host_outside_the_run_and_fails_once_overdue(simulation):
+    cluster, key_id = start(simulation, days=61)
+    cluster.run("rotate", "host2")  # even a host that was ready in an earlier run must take part
+    assert "waits for host2 (outside" in cluster.run("rotate", "host1").screen
+
+    simulation.world.clock.advance(days=20)
+    assert "It is overdue" in cluster.play("rotate", "host1").message
+    assert cluster.read_keys()[cluster.name] == key_id
+
+
+@pytest.mark.system
+def test_switch_waits_for_a_host_that_is_not_ready(simulation):
+    cluster, key_id = start(simulation, days=61)
+    item = cluster.hosts[1].items[cluster.name]
+    item["issuer"] = False
+
+    assert "waits for host2 (not ready" in cluster.run("rotate").screen
+    assert cluster.read_keys()[cluster.name] == key_id
+    for check_mode in (True, False):
+        outcome = cluster.run("rotate", check_mode=check_mode)
+        assert not outcome.changed and "NOT rotated (it waits for host2)" in outcome.screen
+
+    del item["issuer"]
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
+
+
+@pytest.mark.system
+def test_host_that_is_not_due_joins_and_a_remote_ca_certifies(simulation):
+    simulation.world.is_ca_on_controller = False
+    cluster = Cluster(simulation)
+    cluster.provision("host2,ca1")
+    simulation.world.clock.advance(days=30)
+    key_id = cluster.provision()
+    simulation.world.clock.advance(days=31)
+
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
+
+
+def test_undeclared_host_keeps_the_guard(simulation):
+    cluster = Cluster(simulation)
+    cluster.hosts[1].items[cluster.name]["shared_hsm"] = "another"
+    key_id = cluster.provision()
+
+    outcome = cluster.play("rotate", keyops_rotate_key_ids=[key_id])
+    assert "in use on host2" in outcome.message and "the same shared_hsm" in outcome.message
+    assert cluster.read_keys() == {cluster.name: key_id}
+
+
+@pytest.mark.system
+def test_host_that_stops_sharing_during_a_rotation_keeps_the_guard(simulation):
+    cluster, key_id = start(simulation, days=61)
+    cluster.run("rotate", "host1")
+    del cluster.hosts[1].items[cluster.name]["shared_hsm"]
+
+    assert "the same shared_hsm" in cluster.play("rotate", "host1").message
+    assert cluster.read_keys()[cluster.name] == key_id
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("is_reachable", [True, False])
+@BOTH_KEYS
+def test_compromise_does_not_wait_and_lists_every_host(simulation, name, is_reachable):
+    cluster, key_id = start(simulation, name)
+    stolen = {"keyops_compromised_keys": [key_id], "keyops_reason": "stolen"}
+    if not is_reachable:
+        cluster.hosts[1].is_reachable = False
+        assert not cluster.play("compromise", **stolen).succeeded
+        assert cluster.read_keys()[name] != key_id
+        cluster.hosts[1].is_reachable = True
+
+    cluster.run("compromise", **stolen)
+
+    ((label, new_id),) = cluster.read_keys().items()
+    assert label == name and [cluster.read_served(host) for host in cluster.hosts] == [new_id, new_id]
+    (report,) = simulation.world.desk.glob("compromise-*.txt")
+    replaced = report.read_text().partition("Replaced")[2]
+    assert "host1:pkcs11:" in replaced and "host2:pkcs11:" in replaced
+    for playbook in ("provision", "audit", "status"):
+        cluster.run(playbook)
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("how", ["absent", "retire_host"])
+@BOTH_KEYS
+def test_only_the_last_user_destroys_the_key(simulation, name, how):
+    cluster, key_id = start(simulation, name)
+    for host in cluster.hosts:
+        assert cluster.read_keys() == {name: key_id}
+        if how == "absent":
+            host.items[name]["state"] = "absent"
+            cluster.run("provision")
+        else:
+            cluster.run("retire_host", keyops_host=host.name, keyops_reason="old")
+    assert cluster.hosts[0].token.read_objects() == []
+
+
+@pytest.mark.system
+def test_host_that_has_not_followed_yet_keeps_the_new_key(simulation):
+    cluster, key_id = start(simulation)
+    cluster.play("compromise", "localhost,host1", keyops_compromised_keys=[key_id], keyops_reason="stolen")
+    keys = cluster.read_keys()
+    assert keys[cluster.name] != key_id
+
+    cluster.hosts[0].items[cluster.name]["state"] = "absent"
+    cluster.run("provision", "host1")
+    assert cluster.read_keys() == keys
+
+
+@pytest.mark.full
+@BOTH_KEYS
+def test_remaining_host_finishes_the_rotation_of_a_retired_one(simulation, name):
+    cluster, key_id = start(simulation, name, days=61)
+    for limit in ("host1", "host2"):
+        cluster.run("rotate", limit)
+    successor = cluster.read_keys()[f"{name}.next"]
+    cluster.run("retire_host", keyops_host="host1", keyops_reason="old")
+    simulation.world.hosts.remove(cluster.hosts.pop(0))
+
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
+    assert cluster.read_keys()[name] == successor
+
+
+@pytest.mark.full
+def test_retention_removes_the_old_key_with_its_last_user(simulation):
+    cluster, key_id = start(simulation, TOKEN_DECRYPTION_KEY, days=61)
+    cluster.run("rotate")
+    cluster.add_host()
+    cluster.provision()
+    cluster.assert_replaced(key_id)
+
+    cluster.run("rotate", keyops_rotate_keep="0d")
+    assert list(cluster.read_keys()) == [cluster.name]
+    for playbook in ("provision", "audit", "status"):
+        cluster.run(playbook)
+
+
+@pytest.mark.system
+def test_key_that_becomes_shared_gives_its_csr_to_the_new_host(simulation):
+    cluster = Cluster(simulation, TOKEN_DECRYPTION_KEY, size=1)
+    del cluster.hosts[0].items[cluster.name]["shared_hsm"]
+    key_id = cluster.provision()
+    cluster.add_host()
+    cluster.set_options(shared_hsm="cluster")
+
+    cluster.provision()
+    assert len({(host.keys_dir / f"{cluster.name}.csr").read_bytes() for host in cluster.hosts}) == 1
+    assert cluster.read_served(cluster.hosts[1]) == key_id
+
+
+def test_option_requires_a_vault(simulation):
+    cluster = Cluster(simulation, size=1)
+    site = simulation.world.build_site()
+    del site.shared["keyops_vault"]
+    site.shared["keyops_recovery_groups"] = []
+    with mock.patch.dict(os.environ, simulation.world.build_environment()):
+        for playbook in ("provision", "rotate"):
+            assert "shared_hsm: it requires a vault" in playbooks.play(site, Run(playbook)).message
+    assert cluster.read_keys() == {}
+
+
+@pytest.mark.full
+@BOTH_KEYS
+def test_next_run_completes_a_killed_rotation(simulation, name):
+    cluster, key_id = start(simulation, name)
+    stride = int(os.environ.get("STRIDE", 1))
+    for step in itertools.count(int(os.environ.get("FIRST", 1)), stride):
+        variables = {"keyops_rotate_key_ids": [key_id], "keyops_rotate_keep": "0d"}
+        was_killed = cluster.play("rotate", fault=Fault("kill", step), **variables).was_killed
+        simulation.world.hosts.reverse()  # now and then, the other host finds what the killed one has left
+        print("STEP", step)
+        cluster.run("rotate", **variables)
+
+        ((label, new_id),) = cluster.read_keys().items()
+        assert label == name and new_id != key_id, step
+        assert [cluster.read_served(host) for host in cluster.hosts] == [new_id, new_id], step
+        key_id = new_id
+        if not was_killed:
+            break
