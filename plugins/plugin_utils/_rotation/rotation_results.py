@@ -145,7 +145,7 @@ def build_result(state: RotationState) -> TaskResult:
     progress = state.progress
     for key, row in state.inspections.rows.items():
         progress.expires[key] = row["not_after"]
-    outcomes = {}
+    outcomes: dict[str, dict[str, object]] = {}
     for key, key_progress in progress.keys.items():
         outcome = "failed" if key_progress.error else key_progress.outcome
         if outcome:

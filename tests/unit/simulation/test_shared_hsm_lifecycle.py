@@ -19,6 +19,9 @@ from simulation.hosts import TOKEN_DECRYPTION_KEY, TOKEN_KEYS, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import rotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+
 pytestmark = pytest.mark.needs("softhsm2")
 BOTH_KEYS = pytest.mark.parametrize("name", TOKEN_KEYS)
 
@@ -121,11 +124,11 @@ def test_switch_waits_for_a_host_outside_the_run_and_fails_once_overdue(simulati
     assert "waits for host2 (outside" in cluster.run("rotate", "host1").screen
 
     simulation.world.clock.advance(days=20)
-    assert "It is overdue" in cluster.play("rotate", "host1").message
+    assert "It is overdue" in cluster.play("rotate", "host1", check_mode=True).message
     assert cluster.read_keys()[cluster.name] == key_id
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_switch_waits_for_a_host_that_is_not_ready(simulation):
     cluster, key_id = start(simulation, days=61)
     item = cluster.hosts[1].items[cluster.name]
@@ -142,7 +145,7 @@ def test_switch_waits_for_a_host_that_is_not_ready(simulation):
     cluster.assert_replaced(key_id)
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_host_that_is_not_due_joins_and_a_remote_ca_certifies(simulation):
     simulation.world.is_ca_on_controller = False
     cluster = Cluster(simulation)
@@ -155,6 +158,7 @@ def test_host_that_is_not_due_joins_and_a_remote_ca_certifies(simulation):
     cluster.assert_replaced(key_id)
 
 
+@pytest.mark.system
 def test_undeclared_host_keeps_the_guard(simulation):
     cluster = Cluster(simulation)
     cluster.hosts[1].items[cluster.name]["shared_hsm"] = "another"
@@ -165,7 +169,7 @@ def test_undeclared_host_keeps_the_guard(simulation):
     assert cluster.read_keys() == {cluster.name: key_id}
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_host_that_stops_sharing_during_a_rotation_keeps_the_guard(simulation):
     cluster, key_id = start(simulation, days=61)
     cluster.run("rotate", "host1")
@@ -256,7 +260,7 @@ def test_retention_removes_the_old_key_with_its_last_user(simulation):
         cluster.run(playbook)
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_key_that_becomes_shared_gives_its_csr_to_the_new_host(simulation):
     cluster = Cluster(simulation, TOKEN_DECRYPTION_KEY, size=1)
     del cluster.hosts[0].items[cluster.name]["shared_hsm"]
@@ -267,6 +271,32 @@ def test_key_that_becomes_shared_gives_its_csr_to_the_new_host(simulation):
     cluster.provision()
     assert len({(host.keys_dir / f"{cluster.name}.csr").read_bytes() for host in cluster.hosts}) == 1
     assert cluster.read_served(cluster.hosts[1]) == key_id
+
+
+@pytest.mark.full
+def test_strategy_without_lockstep_is_refused_before_anything_is_generated(simulation, monkeypatch):
+    cluster, key_id = start(simulation, days=61)
+    monkeypatch.setattr(ModuleRunner, "_is_in_lockstep", lambda _self: False)
+    assert "keyops_serial=100%" in cluster.play("rotate").message
+    assert cluster.read_keys() == {cluster.name: key_id}
+
+
+@pytest.mark.full
+def test_old_signing_key_that_can_be_relabelled_stays_until_all_services_have_the_new_one(simulation, monkeypatch):
+    cluster = Cluster(simulation)
+    cluster.set_options(sealed=False)
+    key_id = cluster.provision()
+    cluster.set_options(sealed=True)
+    monkeypatch.setattr(rotation, "_only_signs", lambda key: bool(key.attributes.get("sign")))  # as on a card
+    cluster.hosts[1].set_service_fault("envoy", "fails")
+
+    assert not cluster.play("rotate", keyops_rotate_key_ids=[key_id]).succeeded
+    assert cluster.read_served(cluster.hosts[0]) != key_id
+    assert key_id in cluster.read_keys().values()
+
+    cluster.hosts[1].set_service_fault("envoy", "")
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
 
 
 def test_option_requires_a_vault(simulation):
@@ -284,12 +314,10 @@ def test_option_requires_a_vault(simulation):
 @BOTH_KEYS
 def test_next_run_completes_a_killed_rotation(simulation, name):
     cluster, key_id = start(simulation, name)
-    stride = int(os.environ.get("STRIDE", 1))
-    for step in itertools.count(int(os.environ.get("FIRST", 1)), stride):
+    for step in itertools.count(1):
         variables = {"keyops_rotate_key_ids": [key_id], "keyops_rotate_keep": "0d"}
         was_killed = cluster.play("rotate", fault=Fault("kill", step), **variables).was_killed
         simulation.world.hosts.reverse()  # now and then, the other host finds what the killed one has left
-        print("STEP", step)
         cluster.run("rotate", **variables)
 
         ((label, new_id),) = cluster.read_keys().items()

@@ -126,7 +126,7 @@ def test_switch_is_refused(first):
         "private_key", keys=[first.token.key("www.next", usage="signature", algorithm="ec-p256", sealed=False)]
     )
     before = first.token.objects()
-    with pytest.raises(RotationRefused, match=SHARED):
+    with pytest.raises(RotationRefused, match=f"{SHARED}.*shared_hsm"):
         first.host.run("key_rotation", keys=key_options(first.keys, "key_rotation"))
     assert first.token.objects() == before and first.has(key_id)
 
@@ -208,8 +208,8 @@ def test_key_that_appears_after_the_check_is_not_destroyed(first, option):
     assert first.has(new_ids[0])
 
 
-@pytest.mark.system
-def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
+def copy_token(first):
+    """Provision a decryption key, and give mail2 a token of its own with a copy; return mail2 and the key ID."""
     first.declare("mail")
     key_id = first.provision()["generated"]["results"][0]["key_id"]
     second = join(first)
@@ -223,6 +223,24 @@ def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
         first.token.store, environment={"SOFTHSM2_CONF": str(configuration)}
     )
     second.provision()
+    return second, key_id
+
+
+@pytest.mark.system
+def test_split_shared_gives_hosts_with_separate_tokens_their_own_keys(first):
+    second, key_id = copy_token(first)
+    for site in (first, second):
+        site.keys[0]["split_shared"] = True
+        result = renewing.Roles(site.host).rotate(
+            site.keys, key_ids=[key_id], key_owner="owner", recovery_groups=first.firm.groups()
+        )
+        assert not result.get("failed"), result["msg"]
+        assert site.has(result["outcomes"][site.keys[0]["key"]]["key_id"]) and site.has(key_id)
+
+
+@pytest.mark.system
+def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
+    second, key_id = copy_token(first)
 
     assert SHARED in first.remove_alone()["warnings"][0]
     second.remove_alone()
@@ -232,7 +250,7 @@ def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("options", [{}, {"usage": "key_agreement", "split_shared": True}], ids=str)
+@pytest.mark.parametrize("options", [{"split_shared": True}, {"usage": "key_agreement"}], ids=str)
 def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
     second, key_id = share(first, **options)
     before = first.token.objects()
