@@ -79,6 +79,7 @@ SAFE = {
     "module_utils/_tasks/csr.py": {"_sign_and_write_csrs": NO_KEY},
     "module_utils/_certification/installed_certificates.py": {"store": STATE},
     "module_utils/_stores/tokens/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
+    "module_utils/_stores/tokens/shared_csrs.py": {"remove_orphans": "data objects with CSRs, never a key"},
     "module_utils/_tasks/key_certificate.py": {
         "_write_files": NO_KEY,
         "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",
@@ -124,7 +125,8 @@ SAFE = {
         "remove_pending_switch": STATE,
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
-        "write_pending_switch": STATE,
+        "_write_switch": STATE,
+        "remove_agreed_switch": STATE,
     },
     "module_utils/_rotation/switch_files.py": {"activate_public_files": CERTIFICATE},
     "module_utils/_key_access/age_files.py": {"IdentityFile.add": "keeps every line of the file that it has read"},

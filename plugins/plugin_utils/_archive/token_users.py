@@ -19,8 +19,8 @@ from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )

@@ -87,7 +87,8 @@ class Cluster:
         assert keys == ({f"{self.name}.{old_id[:16]}": old_id} if self.name == TOKEN_DECRYPTION_KEY else {})
         for host in self.hosts:
             assert self.read_served(host) == read_key_id(host.items[self.name]["certificate"]) == new_id
-            assert not list(host.keys_dir.glob("*.next")) and not list(host.disk.glob("state/rotations/*"))
+            assert not list(host.keys_dir.glob("*.next"))
+            assert not [*host.disk.glob("state/rotations/*"), *host.disk.glob("state/agreed/*")]
 
 
 def read_key_id(path):
