@@ -22,6 +22,19 @@ options:
       passphrase:
         description: Passphrase of the key file, or password of the keystore.
         type: str
+      pin:
+        description: >-
+          User PIN of the key's token, unless the URI has C(pin-source). It is needed to answer a challenge, and to
+          update a certificate on the token.
+        type: str
+        version_added: 1.2.0
+      certificate_on_token:
+        description:
+          - Also store a new certificate on the key's token.
+          - Without this option, a certificate that is already on the token is still kept current.
+        type: bool
+        default: false
+        version_added: 1.2.0
       path:
         description: Absolute path of the CSR.
         type: path

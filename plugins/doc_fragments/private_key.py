@@ -130,16 +130,22 @@ options:
         description:
           - Whether a V(key_transport) key on a token may also unwrap keys into that token (C(CKA_UNWRAP)), for software
             that obtains session keys this way. The public key is never allowed to wrap keys on the token.
-          - A key restored by M(keyops.lifecycle.key_recovery) can only decrypt. It is left unchanged if the host has an
-            archive receipt for it.
+          - An archived key that lacks it, as after a recovery without this option, is kept with a warning.
         type: bool
         default: false
+      certificate_on_token:
+        description:
+          - Store O(keys[].certificate) on the key's token, once that file has a certificate of the key.
+          - Without this option, a certificate that is already on the token is still kept current.
+        type: bool
+        default: false
+        version_added: 1.2.0
       request:
         description:
           - Creates the CSR while a nonsigning key is being generated on a token, because the key cannot sign
             afterwards.
           - The CSR is kept in the state directory until M(keyops.lifecycle.csr) writes it.
-          - An existing key that has no such CSR is kept, with a warning.
+          - An existing key that has no such CSR is kept.
           - For keys on tokens only.
         type: dict
         suboptions:

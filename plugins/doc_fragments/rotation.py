@@ -27,6 +27,13 @@ options:
       pin:
         description: User PIN of the token that the key is on.
         type: str
+      certificate_on_token:
+        description:
+          - Store the new key's certificate on its token at the switch.
+          - Without this option, a certificate that is already on the token is still kept current.
+        type: bool
+        default: false
+        version_added: 1.2.0
       passphrase:
         description: Passphrase of the key, its successor and its predecessors.
         type: str

@@ -26,8 +26,8 @@ options:
     type: dict
   passphrases:
     description: >-
-      Include the keys' passphrases. They are needed for keystores, and to identify a key that another program
-      generated.
+      Include the keys' passphrases and PINs. They are needed for keystores and tokens, and to identify a key that
+      another program generated.
     type: bool
     default: false
 """

@@ -14,7 +14,7 @@ description:
   - Returns an item for each requested key that has a destination. This is the one in the recovery request or, failing
     that, the location from which the host last archived the key, if O(keys) still lists it.
   - A key that was archived from a PKCS#12 file is not written back to that file.
-  - A key's successor and predecessors get its passphrase, PIN, mode, owner and group.
+  - A key's successor and predecessors get its passphrase, PIN, mode, owner, group and token attributes.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, host, other_keys
 options:

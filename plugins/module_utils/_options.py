@@ -241,11 +241,15 @@ SIGNING_CSR_CONTENT = {
     },
 }
 
+#: The suboption of the modules that change a key on a token or its certificate.
+_CERTIFICATE_ON_TOKEN = {"certificate_on_token": {"type": "bool", "default": False, "no_log": False}}
+
 #: The suboptions of private_key for a key on a token.
 KEY_ON_TOKEN = {
     "pin": {"type": "str", "no_log": True},
     "archive": {"type": "str", "choices": ["required", "possible", "never"], "default": "possible"},
     "unwrap": {"type": "bool", "default": False},
+    **_CERTIFICATE_ON_TOKEN,
     "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
     "sealed": {"type": "bool", "default": True},
@@ -336,6 +340,7 @@ ROTATED_KEYS: ArgumentSpec = {
             "chain": {"type": "path"},
             "fullchain": {"type": "path"},
             "rotation_dir": {"type": "path"},
+            **_CERTIFICATE_ON_TOKEN,
             "issuer_id": {"type": "str"},
             "acme": {"type": "dict", "options": _ACME_SERVER},
             "reuse_key": {"type": "bool", "default": False, "no_log": False},
@@ -428,6 +433,7 @@ RECOVERY_REQUEST_KEYS: ArgumentSpec = {
             "key_id": {"type": "str", "required": True},
             "key": {"type": "str", "no_log": False},
             "pin": {"type": "str", "no_log": True},
+            "extractable": {"type": "bool", "default": False},
         },
     },
 }
@@ -443,6 +449,8 @@ RECOVERED_KEYS: ArgumentSpec = {
             **_KEY_WITH_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "extractable": {"type": "bool", "default": False},
+            "unwrap": {"type": "bool", "default": False},
+            **_CERTIFICATE_ON_TOKEN,
             "mode": {"type": "str", "default": "0600"},
             "owner": {"type": "str"},
             "group": {"type": "str"},
@@ -492,6 +500,8 @@ CERTIFIED_KEYS: ArgumentSpec = {
         "options": {
             "key": {"type": "str", "no_log": False},
             "passphrase": {"type": "str", "no_log": True},
+            "pin": {"type": "str", "no_log": True},
+            **_CERTIFICATE_ON_TOKEN,
             "path": {"type": "path", "required": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificate": {"type": "path", "required": True},

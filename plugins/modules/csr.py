@@ -19,8 +19,8 @@ description:
     receipt for the key and, if O(vault) is set, the vault contains that archive.
   - A signing key on a token signs its CSR on the token. A nonsigning key on a token cannot sign, so its CSR is created
     when the key is generated (see the option C(request) of M(keyops.lifecycle.private_key)). This module writes that
-    CSR once the host has the receipt. O(keys[].subject), O(keys[].subject_alt_name) and O(keys[].extended_key_usage)
-    must match that CSR, or all be omitted.
+    CSR once the host has the receipt. If the options differ from it, and O(keys[].path) has no matching CSR of the key
+    either, the CSR is unsigned and there is a warning.
   - An existing CSR is kept if it matches the options and its signature is valid. Otherwise it is replaced. The task
     fails if the path contains anything other than a CSR.
   - ML-KEM, X25519 and X448 keys cannot sign. Such a key in a file gets an unsigned CSR (RFC 5272), which the issuer

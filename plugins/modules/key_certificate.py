@@ -25,7 +25,8 @@ description:
   - Before a certificate is ordered, also in check mode, the module checks that its file can be written and that the
     issuer is usable. A problem of one item does not stop the others. The task then fails and names each.
   - An ML-KEM, X25519 or X448 key cannot sign its CSR. Before the issuer C(authority) gets that CSR, the key file in
-    O(keys[].key) must answer a challenge from the controller.
+    O(keys[].key) must answer a challenge from the controller. So must a decryption key in an HSM whose CSR is
+    unsigned.
   - A certificate that a service rejected, or whose file could not be written, is kept in C(uninstalled/) in the state
     directory. It is installed instead of ordering another, unless it is due or revoked, or the CSR or
     O(keys[].issuer_id) has changed. Remove its file there to discard it.

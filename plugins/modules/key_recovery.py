@@ -57,9 +57,21 @@ options:
         choices: [age]
         version_added: 1.1.0
       extractable:
-        description: Whether the token may wrap the key, which is required to archive it from the token again.
+        description: Whether the token may wrap the key, which is required to rotate it or to archive it again.
         type: bool
         default: false
+      unwrap:
+        description: Whether a V(key_transport) key may also unwrap keys into its token (C(CKA_UNWRAP)).
+        type: bool
+        default: false
+        version_added: 1.2.0
+      certificate_on_token:
+        description:
+          - Store the key's certificate on its token, from O(keys[].certificate) or else from the archive.
+          - Without this option, a certificate that is already on the token is still kept current.
+        type: bool
+        default: false
+        version_added: 1.2.0
       passphrase:
         description: Encrypt the written key with this passphrase.
         type: str

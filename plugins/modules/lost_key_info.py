@@ -89,6 +89,11 @@ options:
           pin:
             description: User PIN of the destination's token. It is not returned.
             type: str
+          extractable:
+            description: Ignored, so that the items of M(keyops.lifecycle.recovery_request) are accepted.
+            type: bool
+            default: false
+            version_added: 1.2.0
       all:
         description: Every key of O(key_owner).
         type: bool

@@ -135,7 +135,8 @@ results:
       returned: always
     action:
       description:
-        - What was done, V(created), V(kept), V(adjusted) (mode or owner), V(replaced) or V(removed).
+        - What was done, V(created), V(kept), V(adjusted), V(replaced) or V(removed).
+        - V(adjusted) concerns the mode or owner of a file, or the certificate on a token.
         - V(absent) when there was nothing to remove.
         - A key on a token that other hosts use is V(kept), with a warning, although its state is V(absent).
       type: str

@@ -43,6 +43,13 @@ options:
       pin:
         description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
+      extractable:
+        description: >-
+          Whether M(keyops.lifecycle.key_recovery) will be given this option. Otherwise a destination on a token causes
+          a warning.
+        type: bool
+        default: false
+        version_added: 1.2.0
   pins_from:
     description: >-
       Items with the PINs for those of O(keys) that have none. A PIN applies to its own location, and to that key's
@@ -57,6 +64,10 @@ options:
       pin:
         description: User PIN of its token.
         type: str
+      extractable:
+        description: As O(keys[].extractable), for the same keys as the PIN.
+        type: bool
+        default: false
       key_id:
         description: Ignored, so that items in the form of O(keys) are accepted.
         type: str

@@ -143,7 +143,7 @@ SAFE = {
         "_remove_orphaned_public_key": FRAGMENT,
         "TokenRotation.activate_successor": FRAGMENT,
     },
-    "module_utils/_tasks/hsm_certificate.py": {"_remove_certificates": "certificate objects"},
+    "module_utils/_stores/tokens/certificates.py": {"_destroy": "certificate objects"},
     "module_utils/_tasks/hsm_token.py": {
         "_initialize": (
             "erases a token with objects only if destroy_objects has its serial number; with protected_keys, as in the "

@@ -58,6 +58,11 @@ def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote 
     return InstallationNote(stored["asked"], stored["issuer_id"], stored["replaced"])
 
 
+def was_installed(state_dir: str, der: bytes) -> bool:
+    """Return whether this collection has installed a certificate on this host, or has replaced it there."""
+    return any(os.path.lexists(_build_state_path(state_dir, der, suffix)) for suffix in ("json", "pem"))
+
+
 def build_note_file(state_dir: str, der: bytes, note: InstallationNote) -> safe_files.NewFile:
     """Return the path and content of a file that records a certificate's CSR digest, CA and backup path."""
     content = canonical.dumps({"format": _FORMAT, **asdict(note)})

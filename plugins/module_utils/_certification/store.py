@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -26,6 +26,20 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
+class WantedCertificate:
+    """A key's current certificate, for a store with the capability ``holds_certificates``.
+
+    Attributes:
+        is_required: Whether to store it even if the store has no earlier certificate (``certificate_on_token``).
+        replaced_key_id: The ID of the key that a rotation has just replaced.
+    """
+
+    der: bytes = field(repr=False)
+    is_required: bool
+    replaced_key_id: str | None = None
+
+
+@dataclass(frozen=True)
 class ProvingKey(ABC):
     """A key in an open store. For one that can be loaded into memory, use ``LoadedKey`` (loaded_keys.py)."""
 
@@ -39,6 +53,23 @@ class ProvingKey(ABC):
         """Return the subject and extensions that the key's CSR should have; raise OptionError for invalid options."""
         return csr_profiles.build_desired_content(item, usage, self.facts.key_id, self.facts.algorithm)
 
+    def accepts_csr(self, existing: csr_profiles.Content, desired: csr_profiles.Content) -> bool:
+        """Return whether a verified CSR is kept, given its content and the desired one."""
+        return existing == desired
+
+    def check_new_csr(self, content: csr_profiles.Content) -> str | None:
+        """Raise OptionError if the key cannot get a CSR with this content; return a warning about that CSR, or None."""
+        return None
+
+    def preserve_csr(self, pem: bytes) -> None:
+        """Save a verified CSR of this key that is about to be replaced, if the key could not sign it again."""
+        return
+
+    @property
+    def is_challenged(self) -> bool:
+        """Whether the key must answer a challenge if its CSR is unsigned although its algorithm can sign."""
+        return True
+
     @abstractmethod
     def build_csr(self, content: csr_profiles.Content) -> bytes:
         """Return the key's CSR as PEM. It is unsigned if the key cannot sign."""
@@ -48,17 +79,21 @@ class ProvingKey(ABC):
         """Return what signs the CSR of another key, which cannot sign (RFC 9883)."""
 
     def answer_challenge(self, key_id: str, challenge: Challenge) -> str:
-        """Answer a challenge (_keys/possession.py). A store whose keys do so has ``can_answer_challenges``."""
+        """Answer a challenge (_keys/possession.py)."""
         raise PossessionNotProven(f"key {key_id}: its store cannot answer a challenge")
 
 
 @runtime_checkable
 class ProvingStore(Protocol):
-    """A store whose keys can be certified. Nothing in it is changed. A subclass needs only the abstract method."""
+    """A store whose keys can be certified. No key is changed. A subclass needs only the abstract method."""
 
     @abstractmethod
     def find_proving_key(self, access: KeyAccess) -> ProvingKey | None:
         """Return the key that an item names, or None if it is missing."""
+
+    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate, warnings: list[str]) -> None:
+        """Update the certificate that is stored with a key. A store that does so has ``holds_certificates``."""
+        return
 
     def load_possession_signer(self, access: KeyAccess) -> Signer:
         """Return the signer for the key that the option ``possession`` names; any error names that key."""

@@ -116,6 +116,8 @@ def _refuse_inapplicable_options(item: KeyItem, capabilities: Capabilities) -> N
         _refuse_options(item, {"pin": [None]}, "a key on a token")
     if not capabilities.enforces_key_attributes:
         _refuse_options(item, _KEY_ATTRIBUTE_OPTIONS, "a key on a token")
+    if not capabilities.holds_certificates:
+        _refuse_options(item, {"certificate_on_token": [False]}, "a key on a token")
     if not capabilities.can_be_shared_by_hosts:
         _refuse_options(item, {"shared_hsm": [None, ""]}, "a key on a token")
 

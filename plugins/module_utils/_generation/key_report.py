@@ -84,8 +84,8 @@ def _predict_facts(decision: PlannedAction, before: KeyDescription) -> KeyDescri
         after["public_key"] = None
         after["algorithm"] = spec.new_algorithm
         after["usage"] = spec.usage
+        after.update(cast(KeyDescription, spec.details))
 
-    after.update(cast(KeyDescription, spec.details))
     if not spec.kind.capabilities.has_permissions:
         return after
 

@@ -95,8 +95,8 @@ class PlannedAction:
     """The planned action for one key.
 
     Attributes:
-        action: ``create``, ``keep``, ``adjust`` (mode and owner), ``replace``, ``remove``, ``none``, ``lose`` (an
-            archived key is expected but missing, so nothing is done), or ``leave`` (other hosts use a key to remove).
+        action: ``create``, ``keep``, ``adjust`` (``needs_adjustment``), ``replace``, ``remove``, ``none``, ``lose``
+            (an archived key is missing, so nothing is done), or ``leave`` (other hosts use a key to remove).
         removal, permit: For ``replace`` and ``remove``, the risk of destroying the existing key, and the permission.
     """
 
@@ -166,7 +166,7 @@ class GeneratingStore(Protocol):
         return []
 
     def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
-        """Return whether the key needs another mode, owner or group."""
+        """Return whether the key needs another mode, owner or group, or the store another certificate of it."""
         return False
 
     def check_decision(self, decision: PlannedAction) -> None:

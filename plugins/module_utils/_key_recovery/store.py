@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, runtime_checkable
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
@@ -63,6 +64,13 @@ class InstallingStore(Protocol):
     def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
         """Decrypt a key and verify it, also in check mode. A store may override this to unwrap or test it itself."""
         return in_memory_recovery.recover_key(key_id, pending, relay)
+
+    def install_certificate(self, key_id: str, wanted: WantedCertificate, warnings: list[str]) -> bool:
+        """Update an installed key's certificate, if the store ``holds_certificates``; return whether that is a change.
+
+        In check mode, the key may be missing, and the change is only predicted.
+        """
+        return False
 
     def finish_installation(self, completed: RecoveryRequest | None) -> None:
         """Remove the store's ephemeral keys for expired recovery requests, and for a completed one."""

@@ -25,6 +25,8 @@ class KeyItem(SignerRequestOptions):
 
     key: str | None
     passphrase: str | None
+    pin: str | None
+    certificate_on_token: bool
     path: str
     usage: str | None
     certificate: str
@@ -168,10 +170,12 @@ class ProofRequest(TypedDict):
 
 
 class ProofRow(TypedDict):
-    """The answer to a possession challenge, or else why there is none. The other member is empty."""
+    """The answer to a possession challenge, or else why there is none."""
 
     answer: str
     problem: str
+    #: Whether the key was not asked: it is on a card, or else ``problem`` says why the task cannot reach it.
+    is_skipped: bool
 
 
 class CertificateSummary(TypedDict):

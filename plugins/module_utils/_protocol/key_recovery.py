@@ -26,6 +26,8 @@ class KeyItem(ExistingKeyItem):
     key_id: str
     pin: str | None
     extractable: bool
+    unwrap: bool
+    certificate_on_token: bool
     mode: str
     owner: str | None
     group: str | None

@@ -33,6 +33,7 @@ class KeyItem(ExistingKeyItem):
     request: str | None
     chain: str | None
     fullchain: str | None
+    certificate_on_token: bool
     rotation_dir: str | None
     issuer_id: str | None
     acme: AcmeServerOption | None

@@ -25,6 +25,7 @@ class SelectedKey(TypedDict):
     key_id: str
     key: str | None
     pin: str | None
+    extractable: bool
 
 
 class Selection(TypedDict):

@@ -34,6 +34,7 @@ class KeyItem(ExistingKeyItem):
     pin: str | None
     archive: str
     unwrap: bool
+    certificate_on_token: bool
     request: RequestOptions | None
     accept_findings: list[str]
     sealed: bool

@@ -17,6 +17,7 @@ class KeyItem(TypedDict):
     key_id: str
     key: str | None
     pin: str | None
+    extractable: bool
 
 
 class PinItem(TypedDict):
@@ -25,6 +26,7 @@ class PinItem(TypedDict):
     key_id: str | None
     key: str | None
     pin: str | None
+    extractable: bool
 
 
 class Options(StateDirOptions, PolicyOptions):

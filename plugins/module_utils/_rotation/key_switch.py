@@ -11,7 +11,8 @@ this host's receipt names. What cannot be kept is refused beforehand (switch_obs
 2. Record that the old key is replaced, and that the switch is pending.
 3. Link the old certificate and CSR to the names under which they are kept.
 4. Have the store activate the successor.
-5. Have the store complete that, and give the new certificate and CSR the names in use.
+5. Have the store complete that, and give the new certificate and CSR the names in use. A store that holds the
+   certificate too gets the new one.
 
 After a kill before the successor is active, the next run starts again. Later, it sees the pending switch, and repeats
 5. While a switch is pending, it reports "changed", so that the services are notified.
@@ -118,7 +119,7 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
         store.activate_successor(rotation, pending)  # 4
     elif pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
-    _complete_switch(store, rotation, pending)  # 5
+    _complete_switch(store, rotation, pending, warnings)  # 5
 
     # An archived key that has vanished remains expected, so that it is reported as lost; unless another host of a
     # shared HSM may have removed it since the switch.
@@ -143,7 +144,7 @@ def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwi
         rotation_files.remove_agreed_switch(state_dir, rotation.agreed_switch.key)
 
 
-def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> None:
+def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, warnings: list[str]) -> None:
     """Do what remains once the successor is active."""
     store.complete_activation(rotation, pending)
     # If the activated key already has a successor of its own, the successor's certificate and CSR are that key's,
@@ -151,6 +152,7 @@ def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingS
     has_further_successor = rotation.active_switch is not None and rotation.successor is not None
     if not has_further_successor or rotation_certificates.read_successor_leaf(rotation.item, pending.key_id):
         switch_files.activate_public_files(rotation.item, pending.old_key_id)
+    store.activate_certificate(rotation, pending, warnings)
 
 
 def check_may_finish(store: RotatingStore, rotation: Rotation) -> None:
@@ -169,7 +171,7 @@ def finish(
 
     if pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
-    _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
+    _complete_switch(store, rotation, pending, warnings)  # the switch or a restore may have been interrupted
     old = store.read_predecessor(rotation, pending.old_key_id)
     is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
     if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:

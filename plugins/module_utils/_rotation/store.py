@@ -162,6 +162,10 @@ class RotatingStore(Protocol):
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Do what remains once the successor is in use, such as removing it from the successor's location."""
 
+    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch, warnings: list[str]) -> None:
+        """Update the certificate that is stored with the new key from its file, if the store ``holds_certificates``."""
+        return
+
 
 class RestoreItem(RotationPaths):
     """The members of an item that a restore needs."""

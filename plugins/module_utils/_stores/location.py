@@ -254,6 +254,7 @@ TOKEN = _Tokens(
     Capabilities(
         can_be_shared_by_hosts=True,
         enforces_key_attributes=True,
+        holds_certificates=True,
         may_refuse_rotation=True,
         protection="token",
         wraps_keys=True,

@@ -8,6 +8,7 @@
 3. Write each file atomically. Only a CSR is ever replaced; any other file at its path is an error.
 
 The CSR of a nonsigning key on a token was signed when the key was generated (stored_csrs.py), and is copied here.
+If neither it nor the existing file has the desired content, the CSR is unsigned.
 A nonsigning key is certified only if this host's receipt shows that it is archived: otherwise messages would be
 encrypted to a key that can still be lost. A controller with a vault uses the step ``ask`` to confirm those archives
 before anything changes.
@@ -59,6 +60,7 @@ class _CsrPlan:
         key: If it is missing in check mode, this and all later fields are None.
         content: The desired content of the CSR.
         existing, before: The existing CSR file, and its content if it verifies.
+        warnings: The warnings about the key and its new CSR.
         statement: The statement of possession of a key that cannot sign.
     """
 
@@ -70,7 +72,7 @@ class _CsrPlan:
     content: csr_profiles.Content | None = None
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
     existing_content: csr_profiles.Content | None = None
-    warning: str | None = None
+    warnings: tuple[str, ...] = ()
     statement: Any = field(default=None, repr=False)
 
     @property
@@ -156,11 +158,12 @@ def _apply_plans(
 
     rows = []
     diff = []
+    warnings: list[str] = []
     for plan, changed in zip(plans, changes):
+        warnings += plan.warnings
         rows.append(_build_row(plan, changed, written.get(plan.path)))
         if changed:
             diff.append(_build_diff(plan))
-    warnings = [plan.warning for plan in plans if plan.warning]
     return FlowResult(any(changes), rows, diff=diff, warnings=warnings)
 
 
@@ -199,14 +202,20 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         return _CsrPlan(item, path, mode)
 
     usage = keys.determine_usage(item, key)
-    warning = keys.check_archived(item, key, usage, state_dir, check_mode)
+    archive_warning = keys.check_archived(item, key, usage, state_dir, check_mode)
+    warnings = [archive_warning] if archive_warning else []
     statement = keys.read_possession_statement(item, key, stores)
     content = keys.build_csr_content(item, key, usage, statement)
 
     parse = statement.read if statement else csr_profiles.read
     existing, existing_content = _read_existing_csr(path, parse)
-    if existing_content != content:
+    if existing_content and key.accepts_csr(existing_content, content):
+        content = existing_content
+    else:
         safe_files.check_target(path, item["owner"], item["group"])
+        csr_warning = None if statement else key.check_new_csr(content)
+        if csr_warning:
+            warnings.append(f"{item['key']}: {csr_warning}")
     if content.challenge_password:
         mode = _choose_secret_mode(mode, existing)
     return _CsrPlan(
@@ -218,7 +227,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         content=content,
         existing=existing,
         existing_content=existing_content,
-        warning=warning,
+        warnings=tuple(warnings),
         statement=statement,
     )
 
@@ -271,6 +280,9 @@ def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
     files = [
         safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
     ]
+    for plan in to_sign:
+        if plan.key and plan.existing and plan.existing_content and plan.statement is None:
+            plan.key.preserve_csr(plan.existing.content)
     if files:
         safe_files.replace_all(files, [plan.existing for plan in to_sign])  # 3
 

@@ -12,7 +12,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -23,7 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyNotFound,
     OptionError,
-    TokenError,
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
@@ -39,20 +37,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import iden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
-
-try:
-    from pkcs11 import PKCS11Error
-except ImportError:
-    PKCS11Error = None
 
 
 @dataclass(frozen=True)
@@ -68,39 +61,6 @@ class _KeyAndCertificate:
     def content(self) -> bytes:
         """The certificate in DER."""
         return bytes(self.certificate.public_bytes(Encoding.DER))
-
-    def list_stored_certificates(self) -> Iterator[tuple[TokenObject, bool]]:
-        """Yield each certificate on the token that belongs to this key, and whether it is the desired one.
-
-        Certificates of a removed key that had the same label are included.
-        """
-        if self.token is None or self.key is None:
-            return
-        private_ids = {private.object_id for private in self.token.list_private_keys(None)}
-        for item in self.token.objects:
-            if item.kind != "certificate":
-                continue
-            der = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
-            key_was_replaced = (
-                item.label == self.key.label and item.object_id not in private_ids and _has_derived_id(item, der)
-            )
-            if item.object_id == self.key.object_id or key_was_replaced:
-                yield item, der == self.content
-
-
-def _has_derived_id(item: TokenObject, der: bytes) -> bool:
-    """Return whether a certificate object's CKA_ID is the start of the SHA-256 digest of its public key.
-
-    This collection gives its keys such IDs.
-
-    Other certificates on the token, such as a CA's, have other IDs.
-    """
-    try:
-        with x509_loading.translate_errors():
-            key_id = identity.key_id_of_public_key(x509_loading.load_certificate(der).public_key())
-    except FormatError:
-        return False
-    return item.object_id == key_id[:40]
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -180,35 +140,12 @@ def _store_certificate(pair: _KeyAndCertificate, check_mode: bool) -> bool:
     Returns:
         Whether the token changes. In check mode, nothing is written or removed.
     """
-    is_stored = False
-    obsolete = []
-    for item, is_desired in pair.list_stored_certificates():
-        if is_desired and not is_stored:
-            is_stored = True
-        else:
-            obsolete.append(item)
-    changed = not is_stored or bool(obsolete)
-    if check_mode or pair.token is None or pair.key is None:
-        return changed
-
-    if not pair.token.can_copy_objects:  # A card refuses a second certificate with the same ID.
-        _remove_certificates(obsolete)
-    if not is_stored:
-        key = pair.key
-        template = importing.build_certificate_template(pair.content, key.label, bytes.fromhex(key.object_id))
-        try:
-            pair.token.session.create_object(template)
-        except PKCS11Error as error:
-            raise TokenError(f"writing the certificate: the token returned {describe_write_error(error)}") from error
-    if pair.token.can_copy_objects:
-        _remove_certificates(obsolete)
-    return changed
-
-
-def _remove_certificates(certificates: list[TokenObject]) -> None:
-    """Delete these certificate objects from their token."""
-    for certificate in certificates:
-        key_pairs.destroy_object(certificate)
+    if pair.token is None or pair.key is None:
+        return True
+    update = certificates.plan_replacement(pair.token, pair.key, pair.content)
+    if not check_mode:
+        certificates.apply(pair.token, update)
+    return update.has_changes
 
 
 def _build_result_row(pair: _KeyAndCertificate, changed: bool, state_dir: str) -> protocol.Row:

@@ -9,7 +9,7 @@ Step ``look``: only certificates and CSRs leave the host, whatever the paths poi
 
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
 backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
-those that cannot be written (uninstalled_certificates.py).
+those that cannot be written (uninstalled_certificates.py). A token gets its copy first (stored_certificates.py).
 
 Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_keys/possession.py).
 
@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     KeyUnreadable,
     OptionError,
+    TokenMissing,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
@@ -62,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 class _Installation:
     """The files that install one certificate, and the file that it replaces."""
 
+    der: bytes = field(repr=False)
     new_file: safe_files.NewFile = field(repr=False)
     old_file: safe_files.ExistingFile | None
     state_files: list[safe_files.NewFile]
@@ -90,7 +92,8 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         notes[refused["path"]] = refused_certificates.read_note(state_dir, refused["path"])
 
     items_by_path = {item["certificate"]: item for item in items}
-    rows = _install_certificates(request["write"], items_by_path, state_dir)
+    warnings: list[str] = []
+    rows = _install_certificates(request["write"], items_by_path, state_dir, warnings)
     for new, row in zip(request["write"], rows):
         if row["error"]:
             _keep_uninstalled(new, items_by_path[new["path"]], row["error"], state_dir)
@@ -99,7 +102,6 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
             uninstalled_certificates.remove(state_dir, row["path"])
 
     failed_paths = {row["path"] for row in rows if row["error"]}
-    warnings = []
     for path in request["remove"]:
         if path not in failed_paths:
             warnings.extend(_remove_issued_files(items_by_path[path]))
@@ -120,25 +122,37 @@ def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRo
     for request in task.read_relay(protocol.PROVE):
         item = items_by_path[request["path"]]
         try:
-            rows.append({"answer": _answer_challenge(item, request, state_dir), "problem": ""})
+            rows.append(_answer_challenge(item, request, state_dir))
         except KeyopsError as error:
-            rows.append({"answer": "", "problem": str(error)})
+            rows.append({"answer": "", "problem": str(error), "is_skipped": isinstance(error, TokenMissing)})
     return rows
 
 
-def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, state_dir: str) -> str:
+def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, state_dir: str) -> protocol.ProofRow:
     """Open the store of an item's key, and return the key's answer to a challenge."""
     # Not at the top: most keys sign their CSRs.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key
     from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
 
-    access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=None)
+    access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=item["pin"])
+    if _lacks_pin(item):
+        return {"answer": "", "problem": "pin is missing", "is_skipped": True}
     with contextlib.ExitStack() as stack:
-        context = StoreContext([access], state_dir, read_only=True, stack=stack)
+        context = StoreContext([access], state_dir, read_only=False, stack=stack)  # a token must be locked
         key = open_store(KeyLocation.parse(access["key"]).kind, context).find_proving_key(access)
         if key is None:
             raise explain_missing_key()
-        return key.answer_challenge(request["key_id"], request["challenge"])
+        if not key.is_challenged:
+            return {"answer": "", "problem": "", "is_skipped": True}
+        return {
+            "answer": key.answer_challenge(request["key_id"], request["challenge"]),
+            "problem": "",
+            "is_skipped": False,
+        }
+
+
+def _lacks_pin(item: protocol.KeyItem) -> bool:
+    return KeyLocation.parse(item["key"] or "").needs_pin and item["pin"] is None
 
 
 def _update_challenges(task: HostTask[protocol.Options]) -> None:
@@ -341,7 +355,10 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
 
 
 def _install_certificates(
-    new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
+    new_certificates: Sequence[protocol.NewCertificate],
+    items: Mapping[str, protocol.KeyItem],
+    state_dir: str,
+    warnings: list[str],
 ) -> list[protocol.WriteRow]:
     """Install new certificates, after backing up the old ones and recording each one's CSR and issuer."""
     installations = {}
@@ -351,6 +368,10 @@ def _install_certificates(
             installations[new["path"]] = _plan_installation(new, items[new["path"]], state_dir)
         except KeyopsError as error:
             errors[new["path"]] = _describe_error(error)
+
+    for path, failure in _update_stores(installations, items, state_dir, warnings).items():
+        errors[path] = _describe_error(failure)
+        del installations[path]
 
     try:
         _write_files(list(installations.values()))
@@ -363,6 +384,40 @@ def _install_certificates(
         backup_path = "" if path in errors else installations[path].backup_path
         rows.append({"path": path, "replaced": backup_path, "error": errors.get(path)})
     return rows
+
+
+def _update_stores(
+    installations: Mapping[str, _Installation],
+    items: Mapping[str, protocol.KeyItem],
+    state_dir: str,
+    warnings: list[str],
+) -> dict[str, KeyopsError]:
+    """Put the new certificates into the stores that hold them with their keys; return the errors by path."""
+    paths = [path for path in installations if _may_be_stored_with_key(items[path])]
+    if not paths:
+        return {}
+    # Not at the top: key files need no store.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import stored_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+
+    # The notes come first, because they tell this host's certificates in a store from those of other hosts.
+    state_files = []
+    for path in paths:
+        state_files += installations[path].state_files
+    try:
+        installed_certificates.store(state_files)
+    except FileError as error:
+        return dict.fromkeys(paths, error)
+    certificates = [(items[path], installations[path].der) for path in paths]
+    return stored_certificates.update(certificates, open_store, state_dir, warnings)
+
+
+def _may_be_stored_with_key(item: protocol.KeyItem) -> bool:
+    """Return whether an item's certificate may belong in its key's store. A successor's gets there at the switch."""
+    location = KeyLocation.parse(item["key"] or "")
+    if not location.capabilities.holds_certificates or location.is_successor:
+        return False
+    return item["certificate_on_token"] or not _lacks_pin(item)
 
 
 def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, state_dir: str) -> _Installation:
@@ -381,7 +436,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     backup_path = backups[0].path if backups else ""
     note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
     note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
-    return _Installation(new_file, existing, [*backups, note_file], backup_path)
+    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path)
 
 
 def _write_files(installations: Sequence[_Installation]) -> None:

@@ -26,6 +26,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     FrozenRefused,
@@ -116,6 +118,8 @@ def _check_options(item: protocol.KeyItem) -> None:
         "group": capabilities.has_permissions,
         "pin": capabilities.unlocked_by == "pin",
         "extractable": capabilities.wraps_keys,
+        "unwrap": capabilities.enforces_key_attributes,
+        "certificate_on_token": capabilities.holds_certificates,
     }
     for option, is_applicable in applies.items():
         if item.get(option) and not is_applicable:
@@ -168,7 +172,7 @@ def _recover(
         certificates[key_id] = recovered_certificates.CertificatePlan()
 
     to_write = [target for target in missing if target.key_id in recovered]
-    warnings = []
+    warnings: list[str] = []
     if not task.check_mode:
         expected = [target for target in to_write if target.key_id not in relay["disk_key_ids"]]
         receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in expected]
@@ -183,7 +187,10 @@ def _recover(
     rows = []
     for target in targets:
         key_id = target.key_id
-        rows.append(_build_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id)))
+        row = _build_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id))
+        if key_id not in refused and _store_certificate(target, certificates[key_id], warnings):
+            row["changed"] = True
+        rows.append(row)
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
     reply = protocol.RecoverReply(unclosed=unclosed)
@@ -211,6 +218,22 @@ def _install(
     for store, keys in keys_by_store.items():
         warnings += store.install(keys)
     return warnings
+
+
+def _store_certificate(target: _KeyTarget, plan: recovered_certificates.CertificatePlan, warnings: list[str]) -> bool:
+    """Give a store that holds certificates the one in the key's file, or else the newest archived one."""
+    item = target.options
+    location = KeyLocation.of_item(item)
+    if not location.capabilities.holds_certificates or location.is_successor:
+        return False
+    in_file = certificate_files.read_key_certificates(item.get("certificate"), target.key_id, None)
+    ders = [*(certificate.der for certificate in in_file), *plan.archived]
+    is_required = bool(item.get("certificate_on_token"))
+    if not ders:
+        if is_required:
+            warnings.append(f"{item['key']}: certificate_on_token: there is no certificate of this key to store")
+        return False
+    return target.store.install_certificate(target.key_id, WantedCertificate(ders[0], is_required), warnings)
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:

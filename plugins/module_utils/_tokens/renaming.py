@@ -9,6 +9,7 @@ A card can relabel its objects. On a token that can copy objects, not even the l
 - An extractable key is wrapped and unwrapped under the new label by its token, and never appears in plaintext.
 - Any other key keeps its label (``find_obstacle``).
 
+The key keeps its operations and protection, which are read back from the token.
 The objects with the new label are complete before the old ones are destroyed, and the public key is written first and
 destroyed last. A run that is killed in between leaves the same key under both labels.
 """
@@ -20,8 +21,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, unwrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, TokenMisbehaved
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, objects, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -30,6 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping 
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error
+
+#: The attributes that a copy must share with its original.
+_PRESERVED = (*objects.USES, "SENSITIVE", "EXTRACTABLE")
 
 
 @dataclass(frozen=True)
@@ -98,10 +102,23 @@ def _copy_with_label(key_objects: list[TokenObject], label: str) -> None:
         for item in key_objects:
             copy = item.handle.copy({Attribute.TOKEN: True, Attribute.LABEL: label, Attribute.MODIFIABLE: False})
             copies.append(copy)
-    except PKCS11Error:
+            _check_copy(item, objects.read(copy))
+    except (PKCS11Error, TokenMisbehaved):
         for copy in reversed(copies):
             copy.destroy()
         raise
+
+
+def _check_copy(original: TokenObject, copy: TokenObject) -> None:
+    """Raise TokenMisbehaved unless a copy has the operations and the protection of its original."""
+    changed = [
+        name for name in _PRESERVED if copy.attributes.get(name.lower()) != original.attributes.get(name.lower())
+    ]
+    if changed:
+        raise TokenMisbehaved(
+            f"the token changed {', '.join(changed)} when it copied the key {original.label!r}, so the key keeps its "
+            "label; declare a new key with another label instead"
+        )
 
 
 def _rewrap_with_label(session: Any, token_label: str, spec: RenameSpec) -> None:
@@ -117,6 +134,7 @@ def _rewrap_with_label(session: Any, token_label: str, spec: RenameSpec) -> None
         label=spec.label,
         object_id=bytes.fromhex(private.object_id),
         extractable=True,
+        unwraps=spec.usage == "key_transport" and bool(private.attributes.get("unwrap")),
     )
     envelope = unwrapping.Envelope(wrapped.wrapping, wrapped.blob)
     unwrapping.restore(session, expose_all_operations(wrapped.session_key), envelope, new, spec.check)

@@ -76,6 +76,7 @@ class NewKey:
         public_key: The DER SubjectPublicKeyInfo.
         label, object_id: The label and ID of both key objects.
         extractable: Whether keys of the token may wrap the key again. It never leaves in plaintext.
+        unwraps: Whether the key may unwrap keys into the token; only for ``key_transport``.
     """
 
     usage: str
@@ -84,6 +85,7 @@ class NewKey:
     label: str
     object_id: bytes
     extractable: bool = False
+    unwraps: bool = False
 
 
 @dataclass(frozen=True)
@@ -286,7 +288,7 @@ def restore(
         private_handle = _unwrap_to_token(session_key, envelope, new)
         created.append(private_handle)
         private = objects.read(private_handle, new.public_key)
-        templates.check(private, new.usage, new.extractable)
+        templates.check(private, new.usage, new.extractable, new.unwraps)
         check(private)
     except (TokenError, KeyUnreadable, RecoveryError):
         for handle in reversed(created):
@@ -314,7 +316,7 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
     ``store``, it becomes a permanent token object, and otherwise a session object.
     """
     template = {getattr(Attribute, name): DEFAULT for name in _INAPPLICABLE_USES}
-    template.update(templates.build_private_template(new.usage, new.extractable))
+    template.update(templates.build_private_template(new.usage, new.extractable, unwraps=new.unwraps))
     template[Attribute.TOKEN] = store
     key_type = KeyType.RSA if new.algorithm.startswith("rsa-") else KeyType.EC
     parameter, blob = wrapping.split_iv(envelope.wrapping, envelope.blob)

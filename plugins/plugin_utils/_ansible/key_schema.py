@@ -288,6 +288,7 @@ class DeclaredKey(TypedDict, total=False):
                 "private_key",
                 "key_archive",
                 "csr",
+                "key_certificate",
                 "key_rotation",
                 "private_key_info",
                 "lost_key_info",
@@ -306,13 +307,27 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     unwrap: Annotated[
-        bool, Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key"], "tokens")
+        bool,
+        Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key", "key_recovery"], "tokens"),
+    ]
+    certificate_on_token: Annotated[
+        bool,
+        Option(
+            "Store the key's [certificate on its token](tokens.md#certificates-on-a-token), as Java requires.",
+            ["private_key", "key_certificate", "key_rotation", "key_recovery"],
+            "tokens",
+        ),
     ]
     accept_findings: Annotated[
         list[str], Option("The properties that the token is not required to enforce.", ["private_key"], "tokens")
     ]
     extractable: Annotated[
-        bool, Option("Allow the token to wrap the key after it has been recovered.", ["key_recovery"], "tokens")
+        bool,
+        Option(
+            "Allow the token to wrap a recovered key, so that it can be rotated or archived again.",
+            ["recovery_request", "key_recovery"],
+            "tokens",
+        ),
     ]
     certificates_path: Annotated[
         str, Option("A PEM file for all archived certificates of the recovered key.", ["key_recovery"], "archive")

@@ -259,7 +259,7 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
         return ArchiveDecision(
-            desired.index, row, "refused", _build_not_wrappable_refusal(row["stays_inside"], bool(archives))
+            desired.index, row, "refused", _build_not_wrappable_refusal(row["stays_inside"], archives, spec)
         )
     if is_kem(desired.facts["algorithm"]):  # 6
         layer_refusal = layered_archives.find_refusal(spec.groups, spec.layered_ids)
@@ -370,21 +370,34 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
     return decision
 
 
-def _build_not_wrappable_refusal(reason: str, has_archive: bool) -> ErrorRow:
+def _build_not_wrappable_refusal(reason: str, archives: Sequence[Record], spec: ArchiveSpec) -> ErrorRow:
     """Return the error for a key that was archived before and must be again, but that its token no longer wraps.
 
     Args:
         reason: Why the token does not wrap the key.
-        has_archive: Whether this vault has an archive of the key. If not, it was archived in another vault.
+        archives: The key's records in this vault, oldest first. Without any, it was archived in another vault.
     """
-    if not has_archive:
+    if not archives:
         return {"class": _errors.NotWrappable.__name__, "message": reason}
+
+    latest = archives[-1]
+    recover = (
+        "remove it with state: absent, which is refused if this is its only usable copy, and recover it again with "
+        "extractable: true; or generate a new key."
+    )
+    new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
+    if new_groups:
+        remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
+    elif _normalize_groups(latest.groups, latest.wrapping) != _normalize_groups(spec.groups, latest.wrapping):
+        remedy = (
+            "To change the agents of a group, run the playbook agents, which hands the archive over; until then, only "
+            f"the former agents can recover it. For another change, {recover}"
+        )
+    else:
+        remedy = f"To archive it with these settings, {recover}"
     message = (
         "the key's archive does not match the current settings (recovery_groups, key_owner, certificates), and its "
-        f"token does not export it again: {reason}. To change its agents, run the playbook agents, which hands the "
-        "archive over; until then, only the agents of the old groups can recover it. For another change, remove it "
-        "with private_key, which refuses if this is its only usable copy, and recover it again with extractable: true; "
-        "or generate a new key."
+        f"token does not export it again: {reason}. {remedy}"
     )
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
 

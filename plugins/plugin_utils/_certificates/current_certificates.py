@@ -148,8 +148,9 @@ def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, SubjectKey]:
         public_key = certificate_parts.read(der, tolerant=False).public_key
         algorithm = identity.read_algorithm_name(public_key)
         post_quantum.require_library(algorithm)
-        has_statement = cannot_sign(algorithm) and not unsigned_csr.is_unsigned(csr)
-        return csr_profiles.extract_content(csr), SubjectKey(algorithm, has_statement)
+        is_unsigned = unsigned_csr.is_unsigned(csr)
+        has_statement = cannot_sign(algorithm) and not is_unsigned
+        return csr_profiles.extract_content(csr), SubjectKey(algorithm, has_statement, is_unsigned)
     except (
         FormatError,
         ValueError,

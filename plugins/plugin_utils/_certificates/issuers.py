@@ -90,7 +90,7 @@ def group_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: b
 
     Args:
         default: The option ``issuer`` for the keys that do not have their own.
-        passphrases: Whether the entries include the keys' passphrases.
+        passphrases: Whether the entries include the keys' passphrases and PINs.
 
     Raises:
         OptionError: An issuer is invalid or has no CSR to sign, or a certificate would get the path of its key.
@@ -127,7 +127,7 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
     """Convert a key's inventory entry to the options with which the module key_certificate gets its certificate.
 
     They are the key's location and purpose, the certificate's path, and the CSR and renewal options, but not the CA's
-    settings. The key's passphrase is included only if ``with_passphrase`` is set.
+    settings. The key's passphrase or PIN is included only if ``with_passphrase`` is set.
     """
     csr_options = {name: value for name, value in key["request"].items() if name in _CSR_OPTIONS}
     item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
@@ -144,8 +144,11 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
         if members.get(name):
             item[name] = members[name]
 
-    if with_passphrase and key.get("passphrase"):
-        item["passphrase"] = key["passphrase"]
+    if key.get("certificate_on_token"):
+        item["certificate_on_token"] = key["certificate_on_token"]
+    for name in ("passphrase", "pin"):
+        if with_passphrase and members.get(name):
+            item[name] = members[name]
     return item
 
 

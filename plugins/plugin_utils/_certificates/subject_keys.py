@@ -7,6 +7,9 @@
 ML-KEM, X25519 and X448 keys cannot sign, so anyone can write a CSR for them. Before each order, the controller
 challenges the public key of the very CSR that the CA will get. The key's archive record would not do instead: it shows
 that some host once had the key, not that this one has it.
+
+An RSA or EC key with an unsigned CSR is challenged too. There the host may skip the challenge, because some cards
+cannot answer one, and a task need not have the PIN.
 """
 
 from __future__ import annotations
@@ -53,7 +56,8 @@ def check_supported(plan: CertificatePlan, predicted: PredictedKey | None) -> No
         issuer.check_subject_key(SubjectKey(predicted.algorithm or "", predicted.has_statement))
 
     key = plan.item["key"]
-    if _needs_challenge(plan) and not (key and KeyLocation.parse(key).capabilities.can_answer_challenges):
+    can_answer = bool(key and KeyLocation.parse(key).capabilities.can_answer_challenges)
+    if plan.csr and cannot_sign(plan.csr.key.algorithm) and _needs_challenge(plan) and not can_answer:
         raise OptionError("key: a key that cannot sign its CSR must answer a challenge; give the path of its key file")
 
 
@@ -62,11 +66,14 @@ def verify_possession(plans: Sequence[CertificatePlan], call: CallStep) -> list[
     requests = []
     expected_answers = {}
     problems = {}
+    may_skip = set()
     for plan in plans:
         if plan.csr is None or not _needs_challenge(plan):
             continue
         path = plan.item["certificate"]
         key_id = plan.csr.content.key_id
+        if not cannot_sign(plan.csr.key.algorithm):
+            may_skip.add(path)
         try:
             public_key = csr_profiles.read_public_key(csr_profiles.load(plan.csr.pem.encode()))
             challenge, expected_answers[path] = possession.generate_challenge(public_key, key_id)
@@ -74,18 +81,25 @@ def verify_possession(plans: Sequence[CertificatePlan], call: CallStep) -> list[
         except KeyopsError as error:
             problems[path] = str(error)
 
+    skipped = {}
     for request, row in zip(requests, _fetch_answers(requests, call)):
+        if row["is_skipped"] and request["path"] in may_skip:
+            skipped[request["path"]] = describe.escape_for_display(row["problem"])
+            continue
         try:
             possession.check_answer(expected_answers[request["path"]], row["answer"])
         except PossessionNotProven:
             problems[request["path"]] = describe.escape_for_display(row["problem"]) or "its answer is wrong"
+    plans = [_add_warning(plan, skipped.get(plan.item["certificate"])) for plan in plans]
     return [_add_problem(plan, problems.get(plan.item["certificate"])) for plan in plans]
 
 
 def _needs_challenge(plan: CertificatePlan) -> bool:
     if plan.csr is None or not plan.needs_issuer:
         return False
-    return cannot_sign(plan.csr.key.algorithm) and registry.load(plan.issuer).relies_on_challenge
+    key = plan.csr.key
+    lacks_signature = cannot_sign(key.algorithm) or (key.is_unsigned and bool(plan.item["key"]))
+    return lacks_signature and registry.load(plan.issuer).relies_on_challenge
 
 
 def _fetch_answers(requests: list[ProofRequest], call: CallStep) -> Sequence[ProofRow]:
@@ -95,10 +109,17 @@ def _fetch_answers(requests: list[ProofRequest], call: CallStep) -> Sequence[Pro
     rows = call(PROVE, requests).results
     with explain_malformed_reply("its proofs of possession"):
         for row in rows:
-            canonical.check_fields(row, {"answer": str, "problem": str}, "a row")
+            canonical.check_fields(row, {"answer": str, "problem": str, "is_skipped": bool}, "a row")
         if len(rows) != len(requests):
             raise FormatError("the rows do not match the challenges")
     return rows
+
+
+def _add_warning(plan: CertificatePlan, reason: str | None) -> CertificatePlan:
+    if not reason:
+        return plan
+    warning = f"{plan.item['path']} is unsigned, and is certified without proof of possession: {reason}"
+    return replace(plan, warnings=(*plan.warnings, warning))
 
 
 def _add_problem(plan: CertificatePlan, problem: str | None) -> CertificatePlan:

@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 )
 
 #: The options that a successor does not inherit.
-_NOT_INHERITED = ("regenerate", "certificate", "certificates")
+_NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")
 #: The options of a key that also apply to its old keys.
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
-#: The options that protect a key, and therefore its recovered successor and predecessors too.
-_PROTECTING = ("passphrase", "pin", "mode", "owner", "group")
+#: The options that say how a key is stored, and therefore its recovered successor and predecessors too.
+_PROTECTING = ("passphrase", "pin", "mode", "owner", "group", "extractable", "unwrap", "certificate_on_token")
 
 
 def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:

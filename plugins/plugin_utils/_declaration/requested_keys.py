@@ -88,14 +88,16 @@ def group_by_owner(
 
 
 def add_pins(keys: Sequence[KeyItem], sources: Sequence[PinItem]) -> list[KeyItem]:
-    """Return the keys, each with its own PIN or else the one that ``sources`` has for its destination."""
+    """Return the keys, each with its own PIN and ``extractable``, or else those in ``sources`` for its destination."""
+    extractable = {source["key"]: source for source in sources if source["key"] and source.get("extractable")}
     with_pin = {source["key"]: source for source in sources if source["key"] and source["pin"] is not None}
     completed = []
     for item in keys:
         pin = item["pin"]
         if pin is None and item["key"]:
             pin = derived_items.find_item(item["key"], with_pin).get("pin")
-        completed.append(KeyItem(key_id=item["key_id"], key=item["key"], pin=pin))
+        is_extractable = bool(item.get("extractable") or derived_items.find_item(item["key"] or "", extractable))
+        completed.append(KeyItem(key_id=item["key_id"], key=item["key"], pin=pin, extractable=is_extractable))
     return completed
 
 

@@ -301,6 +301,8 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
             pin=None,
             format=None,
             extractable=False,
+            unwrap=False,
+            certificate_on_token=False,
         )
         items.append(default_item)
     return items

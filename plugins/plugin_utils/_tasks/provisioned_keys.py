@@ -462,9 +462,14 @@ def _are_services_current(inspection: AnyHostReply | None) -> bool:
 def _list_changed_keys(result: TaskResult, check_mode: bool) -> list[str]:
     """Return the keys whose change key_services may not see on the host.
 
-    These are the replaced keys and, in check mode, those that would get a certificate.
+    These are the replaced keys, those whose store has another certificate now and, in check mode, those that would get
+    a certificate.
     """
-    keys = [row["key"] for row in result["generated"].get("results", ()) if row["action"] == "replaced"]
+    keys = []
+    for row in result["generated"].get("results", ()):
+        holds_certificates = KeyLocation.parse(row["key"]).capabilities.holds_certificates
+        if row["action"] == "replaced" or (row["action"] == "adjusted" and holds_certificates):
+            keys.append(row["key"])
     if check_mode:
         keys += [row["key"] for row in result["certified"].get("results", ()) if row["changed"] and row["key"]]
     return keys

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
@@ -84,11 +85,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         with task.log.refusals_recorded("request", []):
             selected, warnings = disk_requests.select(task.vault, task.params["disk"])
         key_owner = key_owner or selected.key_owner
-        items = [protocol.KeyItem(key_id=selected.key_id, key=task.params["destination"], pin=None)]
+        items = [protocol.KeyItem(key_id=selected.key_id, key=task.params["destination"], pin=None, extractable=False)]
     elif items is None:
         with task.log.refusals_recorded("request", []):
             archived, key_ids, warnings = _select_owner_keys(task.vault, key_owner, task.params["email"])
-        items = [protocol.KeyItem(key_id=key_id, key=None, pin=None) for key_id in key_ids]
+        items = [protocol.KeyItem(key_id=key_id, key=None, pin=None, extractable=False) for key_id in key_ids]
     key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
     items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
     if not key_ids:
@@ -113,6 +114,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings += policy_warnings
+    warnings += _warn_of_unextractable_keys(items)
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
@@ -130,6 +132,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if disk_keys:
         _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
     return _store_request(task, key_ids, reply.relay["envelope"], result, violations)
+
+
+def _warn_of_unextractable_keys(items: Iterable[protocol.KeyItem]) -> list[str]:
+    """Return a warning for each key that its destination would never release again."""
+    warnings = []
+    for item in items:
+        if KeyLocation.parse(item["key"] or "").capabilities.wraps_keys and not item["extractable"]:
+            warnings.append(
+                f"{item['key']}: once recovered, the key {item['key_id'][:16]}... can be neither rotated nor archived "
+                "to a new group. To allow that, set extractable: true in its item before the recovery; this request "
+                "remains valid"
+            )
+    return warnings
 
 
 def _compare_with_policy(

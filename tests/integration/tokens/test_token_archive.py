@@ -185,6 +185,7 @@ def test_a_restored_key_that_stays_inside_is_refused_alone_when_the_groups_chang
         assert answer["results"][0]["refusal"]["class"] == "RestoredNotWrappable"
     assert "extractable: true" in answer["results"][0]["refusal"]["message"]
     failed = _archive(scene, host, mail, **changed)
+    assert "new group successors" in failed["msg"] and "playbook agents" not in failed["msg"]
     assert failed["error_class"] == "RestoredNotWrappable" and failed["msg"].count("pkcs11:") == 1
     # Another host, or one that has lost its state: the vault has an archive, and that is no evidence of signing.
     lost = _archive(scene, host, mail, state_dir=str(host.machine.folder / "another"))

@@ -209,7 +209,8 @@ def test_unwrapping_where_it_is_asked_for(soft: TokenHost, tmp_path: Path) -> No
     answer = soft.run({**both[1], "unwrap": True})
     assert "UNWRAP is false" in answer["msg"], answer
     soft.archived(made[1])  # as one that was recovered: it only decrypts
-    assert not soft.run({**both[1], "unwrap": True})["changed"]
+    answer = soft.run({**both[1], "unwrap": True})
+    assert not answer["changed"] and "the key cannot unwrap" in answer["warnings"][0]
 
 
 def test_requests_of_keys_on_a_token(soft: TokenHost, tmp_path: Path) -> None:
@@ -257,14 +258,15 @@ def test_requests_of_keys_on_a_token(soft: TokenHost, tmp_path: Path) -> None:
     agreeing = {**with_pin, "key": soft.uri("csr-agree")}
     failed(soft.csr(item("csr-x", possession=agreeing, subject="CN=tls")), "OptionError", "possession.key")
 
-    failed(soft.csr(item("csr-agree", subject="CN=other")), "OptionError", 'has subject "CN=agree", and its token')
     others = {"subject": "CN=other", "subject_alt_name": names["subject_alt_name"]}
-    message = soft.csr(item("csr-decrypt", **others))["msg"]
-    assert "subject_alt_name email:mail@example.com" in message and not set("{}[]") & set(message)
+    unsigned = (item("csr-agree", subject="CN=other"), item("csr-decrypt", **others), item("csr-bare", subject="CN=a"))
+    first, second, third = soft.csr(*unsigned)["warnings"]
+    assert 'Its signed CSR has subject "CN=agree"' in first
+    assert "subject_alt_name email:mail@example.com, extensions 1.2.3.4" in second and not set("{}[]") & set(second)
+    assert "its CSR is unsigned" in third and "Its signed CSR" not in third
     failed(
-        soft.csr(item("csr-decrypt", **{**names, "extensions": []})), "OptionError", "extensions 1.2.3.4, and its token"
+        soft.csr(item("csr-bare", subject="CN=a", challenge_password="enrol me")), "OptionError", "challenge_password"
     )
-    failed(soft.csr(item("csr-bare", subject="CN=agree")), "OptionError", "without a CSR")
     failed(soft.csr(item("csr-ec", subject="CN=tls")), "OptionError", "usage")
     failed(soft.csr(item("csr-none", subject="CN=tls", usage="signature")), "KeyNotFound")
 

@@ -12,9 +12,7 @@ from __future__ import annotations
 import re
 
 #: By description, what the message of a failed run contains.
-_MESSAGES = {
-    "a decryption key on a token gets no new CSR": re.compile("its token does not let it sign (one now|another)"),
-}
+_MESSAGES: dict[str, re.Pattern] = {}
 
 
 def find(message: str) -> str | None:

@@ -14,6 +14,8 @@
    card it never signs at all, and csr writes an unsigned CSR. A shared HSM gets a copy (shared_csrs.py).
 6. Read each key pair back and give it its label; only then destroy the old key.
 7. Check the labels again, since another host that shares the token holds a different lock.
+8. Update the certificates of the keys that stay, and remove those of removed keys (certificates.py). That of a replaced
+   key stays until the new key has one.
 """
 
 from __future__ import annotations
@@ -26,6 +28,8 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     OptionError,
@@ -55,6 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+    certificates,
     generation_checks,
     generation_options,
     shared_csrs,
@@ -232,6 +237,21 @@ class TokenStorage(GeneratingStore):
         """Describe how the key's PKCS#11 attributes differ from the required ones."""
         return generation_checks.list_attribute_faults(spec, existing, self._get_open_token(spec))
 
+    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
+        """Warn if an archived key, which is kept in any case, cannot unwrap as its item asks."""
+        can_unwrap = get_pair(existing).private.attributes.get("unwrap")
+        if not get_options(spec).unwrap or can_unwrap is not False or existing.receipt is None:
+            return []
+        return ["unwrap: the key cannot unwrap. Rotate it; or remove it and recover it again with this option"]
+
+    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
+        """Return whether the key's certificate on the token is missing or outdated."""
+        wanted = _read_certificate(spec, existing)
+        if wanted is None:
+            return False
+        token = self._get_open_token(spec)
+        return certificates.plan_upkeep(token, get_pair(existing).private, wanted, self._state_dir).has_changes
+
     def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action for a key that the token cannot apply safely.
 
@@ -247,8 +267,6 @@ class TokenStorage(GeneratingStore):
         if token is None:
             return
 
-        if decision.action == "keep" and get_options(spec).request is not None and token.can_copy_objects:
-            self._warn_if_csr_missing(decision)
         if decision.action not in ("create", "replace"):
             return
         with key_in_errors(spec.key):
@@ -257,14 +275,6 @@ class TokenStorage(GeneratingStore):
             generation_checks.check_can_archive(token, spec)
             if token.can_copy_objects and spec.usage not in NONSIGNING:
                 self._check_probe_findings(token, spec)
-
-    def _warn_if_csr_missing(self, decision: PlannedAction) -> None:
-        """Add a warning if no CSR was stored when the existing key was generated, since it cannot sign one now."""
-        if self._stored_csrs.read(decision.required_key.facts.key_id) is None and not self._has_shared_csr(decision):
-            self.warnings.append(
-                f"{decision.spec.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
-                "Have its certificate issued from its public key, or replace the key"
-            )
 
     def _has_shared_csr(self, decision: PlannedAction) -> bool:
         key = decision.required_key
@@ -323,12 +333,31 @@ class TokenStorage(GeneratingStore):
             finally:
                 self._check_labels(generated)  # 7
 
+        applied = []
         for decision in decisions:
-            if decision.action == "remove":
-                self._destroy_existing_key(decision)
-            elif decision.action == "keep" and get_options(decision.spec).is_shared:
+            if decision.action in ("keep", "adjust") and get_options(decision.spec).is_shared:
                 self._share_stored_csr(decision)
-        return [(decision, self._find_resulting_key(decision, generated.get(decision))) for decision in decisions]
+            outcome = self._apply_to_existing_key(decision)  # 8
+            applied.append((outcome, self._find_resulting_key(decision, generated.get(decision))))
+        return applied
+
+    def _apply_to_existing_key(self, decision: PlannedAction) -> PlannedAction:
+        """Remove a key or update its certificate, if that is planned; return the action that took effect."""
+        if decision.action not in ("remove", "adjust"):
+            return decision
+        token = self._get_open_token(decision.spec)
+        private = get_pair(decision.required_key).private
+        if decision.action == "remove":
+            with key_in_errors(decision.spec.key):
+                certificates.remove(token, private)
+            self._destroy_existing_key(decision)
+            return decision
+
+        wanted = _read_certificate(decision.spec, decision.required_key)
+        with key_in_errors(decision.spec.key):
+            if wanted and certificates.keep_current(token, private, wanted, self._state_dir, self.warnings):
+                return decision
+        return replace(decision, action="keep")
 
     def _find_resulting_key(self, decision: PlannedAction, generated: ExistingKey | None) -> ExistingKey | None:
         """Return the key that exists after an action. A new signing key signs its proof of possession now."""
@@ -443,6 +472,12 @@ class TokenStorage(GeneratingStore):
                 f"{', '.join(conflicts)}: another host has generated keys with these labels meanwhile, so the keys "
                 "generated here were destroyed; run again"
             )
+
+
+def _read_certificate(spec: KeySpec, key: ExistingKey) -> WantedCertificate | None:
+    """Return the key's certificate from its file, or None if that has none."""
+    found = certificate_files.read_key_certificates(spec.certificate, key.facts.key_id, None)
+    return WantedCertificate(found[0].der, get_options(spec).certificate_on_token) if found else None
 
 
 def _discard_draft(draft: Draft) -> None:

@@ -53,7 +53,7 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
     if not token.can_copy_objects:
         unwraps = None  # a card's own tool may let a decryption key unwrap; no card wraps anything
     elif options.unwrap and is_archived:
-        unwraps = None  # a recovered key only decrypts
+        unwraps = None  # it may have been recovered without the option, which causes only a warning
 
     attributes = get_pair(existing).private.attributes
     if token.facts.manufacturer == "piv_II" and spec.usage not in NONSIGNING:

@@ -31,6 +31,7 @@ class TokenSpec:
         accept_findings: The security checks that the token may fail.
         sealed: The key's attributes cannot be modified. A successor that signs is sealed only when it is activated.
         is_shared: Other hosts use the same token, and need the key's CSR too.
+        certificate_on_token: The key's certificate must be on the token.
     """
 
     uri: TokenUri
@@ -41,6 +42,7 @@ class TokenSpec:
     accept_findings: tuple[str, ...]
     sealed: bool = True
     is_shared: bool = False
+    certificate_on_token: bool = False
 
 
 def get_options(spec: KeySpec) -> TokenSpec:
@@ -90,5 +92,10 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
             f"sealed: a key of the usage {usage} could be given another usage before it is archived; leave it out"
         )
 
+    certificate_on_token = bool(item.get("certificate_on_token"))
+    if certificate_on_token and item["state"] == "present" and not item["certificate"]:
+        raise OptionError("certificate_on_token: the key has no certificate; set certificate, or request and issuer")
+
     pin = session.choose_pin(item.get("pin"), uri)
-    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed, bool(item.get("shared_hsm")))
+    is_shared = bool(item.get("shared_hsm"))
+    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed, is_shared, certificate_on_token)

@@ -9,7 +9,7 @@
 - Each key is first unwrapped as a session object, and must answer a fresh challenge to the requested public key. Only
   that proves that it is the right key. Persistent objects are created after all keys of the task have been tested.
 - A recovered key is sensitive and, unless requested otherwise, not extractable. It gets the given label, or else the
-  one that it had.
+  one that it had. A key transport key can also unwrap if its item says so.
 - An object that an interrupted write left behind is not the key. It is never used, and is removed when the key is
   written again.
 """
@@ -22,6 +22,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     FormatError,
@@ -41,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     OpenToken,
     OpenTokens,
     RequestedKey,
+    key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
@@ -62,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     card,
     key_pairs,
@@ -122,6 +125,8 @@ class TokenTargets(InstallingStore):
             self._targets[item["key_id"]] = _TokenTarget(item, uris.parse(item["key"]), target_token)
 
         self._verified: dict[str, _VerifiedKey] = {}
+        self._state_dir = context.state_dir
+        self._read_only = context.read_only
 
     def is_installed(self, item: KeyItem, new_directory: str) -> bool:
         """Return whether the target token already has the key, under the requested label.
@@ -161,7 +166,20 @@ class TokenTargets(InstallingStore):
         warnings = []
         for key in keys:
             warnings += self._write(key.item["key_id"])
+        for token in self._tokens.all:
+            token.objects = objects.survey(token.session)
         return warnings
+
+    def install_certificate(self, key_id: str, wanted: WantedCertificate, warnings: list[str]) -> bool:
+        """Update a recovered key's certificate on its token, and return whether that is a change."""
+        target = self._targets[key_id]
+        key = next((key for key in _list_private_keys(target, key_id) if key.key_id == key_id), None)
+        if key is None:
+            return False
+        if self._read_only:
+            return certificates.plan_upkeep(target.token, key, wanted, self._state_dir).has_changes
+        with key_in_errors(target.item["key"]):
+            return certificates.keep_current(target.token, key, wanted, self._state_dir, warnings)
 
     def finish_installation(self, completed: RecoveryRequest | None) -> None:
         """Remove from the tokens the ephemeral keys of all expired recovery requests, and of a completed one."""
@@ -293,7 +311,8 @@ class TokenTargets(InstallingStore):
             )
         object_id = _choose_object_id(target, key_id)
         extractable = bool(target.item["extractable"])
-        return NewKey(record.usage, algorithm, record.public_key, key_id[:16], object_id, extractable)
+        unwraps = bool(target.item.get("unwrap")) and record.usage == "key_transport"  # a predecessor's may differ
+        return NewKey(record.usage, algorithm, record.public_key, key_id[:16], object_id, extractable, unwraps)
 
     def _require_unused_label(self, target: _TokenTarget, key_id: str, label: str) -> None:
         """Raise KeyExists if the token has a private key with this label, or gets one in this task."""

@@ -21,6 +21,8 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
@@ -41,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_predecessor_name,
     build_successor_name,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -142,10 +145,30 @@ class TokenRotation(RotatingStore):
         label = TOKEN.get_name(rotation.location)
         self._relabel_key(rotation, switch, switch.old_key_id, label, build_predecessor_name(label, switch.old_key_id))
 
+    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch, warnings: list[str]) -> None:
+        """Put the new key's certificate in the place of the old key's."""
+        item = rotation.item
+        token = self._get_token(rotation)
+        if token.leftovers:  # an interrupted switch can leave a second object with a key's ID, which Java refuses
+            warnings += token.remove_leftovers()
+            token.read_objects(in_full=True)
+
+        found = certificate_files.read_key_certificates(item["certificate"], switch.key_id, None)
+        if not found:
+            return
+        wanted = WantedCertificate(found[0].der, item["certificate_on_token"], switch.old_key_id)
+        private = self._get_pair(rotation, rotation.location, switch.key_id).private
+        with key_in_errors(rotation.location):
+            if certificates.keep_current(token, private, wanted, self._state_dir, warnings):
+                token.read_objects(in_full=True)
+
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
-        """Destroy the key pair."""
-        key_removal.destroy_on_token(permit, key.facts, self._get_pair(rotation, key.location, key.facts.key_id))
-        self._get_token(rotation).read_objects(in_full=True)
+        """Destroy the key pair and its certificate."""
+        token = self._get_token(rotation)
+        pair = self._get_pair(rotation, key.location, key.facts.key_id)
+        certificates.remove(token, pair.private)
+        key_removal.destroy_on_token(permit, key.facts, pair)
+        token.read_objects(in_full=True)
 
     def _get_token(self, rotation: Rotation) -> OpenToken:
         token = self._tokens.get_token(rotation.item["key"])

@@ -3,17 +3,23 @@
 
 """Provide CSRs for keys on tokens. A signing key signs in its token; a nonsigning key has a CSR from its generation.
 
-A card never lets a nonsigning key sign. Its CSR is therefore unsigned, and can be created at any time.
+A nonsigning key cannot sign again, so any verified CSR of it with the desired content is used. Otherwise its CSR is
+unsigned, and the key answers a challenge instead. On a card it never signs, and is not challenged.
 
-Each token is logged in to once, and nothing on it is changed.
+Each token is logged in to once, and no key on it is changed.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import Any, Final
+from dataclasses import dataclass, field, replace
+from typing import Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey, ProvingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import (
+    ProvingKey,
+    ProvingStore,
+    WantedCertificate,
+    explain_missing_key,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     StateError,
@@ -25,15 +31,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
+    identity,
+    possession,
+    token_facts,
+    token_key_match,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import shared_csrs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, shared_csrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    csr_profiles,
+    external_csr,
+    unsigned_csr,
+    usages,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
 
 try:
@@ -42,6 +60,7 @@ except ImportError as error:
     record_missing_library(error)
 
 _CONTENT_OPTIONS: Final = ("subject", "subject_alt_name", "extended_key_usage", "extensions")
+_STRONG_HASHES: Final = ("sha256", "sha384", "sha512")
 
 
 def _describe_csr(content: csr_profiles.Content) -> str:
@@ -68,16 +87,26 @@ class TokenKey(ProvingKey):
 
     Attributes:
         facts: The public facts. The bound usage is ``signature`` for every key that may sign.
-        handle: The python-pkcs11 object, valid while the tokens are open.
-        login: The result of ``signing.build_pin_arguments``.
+        private: The private key object, valid while the tokens are open.
+        stored_csrs: The host's stored CSRs.
         stored_csr: The PEM and content of the CSR that was stored when a nonsigning key was generated.
         on_card: Whether it is a nonsigning key that could never sign (unsigned_csr.py).
     """
 
-    handle: Any = field(repr=False)
-    login: dict[str, str] = field(default_factory=dict, repr=False)
+    private: TokenObject = field(repr=False)
+    pin: str = field(repr=False)
+    stored_csrs: StoredCsrs = field(repr=False)
     stored_csr: tuple[bytes, csr_profiles.Content] | None = field(default=None, repr=False)
     on_card: bool = False
+
+    @property
+    def _signs(self) -> bool:
+        return self.facts.bound_usage in usages.SIGNING
+
+    @property
+    def is_challenged(self) -> bool:
+        """Whether it is not on a card. Some cards lack the mechanisms that a challenge needs."""
+        return not self.on_card
 
     def determine_usage(self, declared: str | None) -> str | None:
         """Return the purpose of this token key, such as ``key_transport``, according to its PKCS#11 attributes.
@@ -96,59 +125,79 @@ class TokenKey(ProvingKey):
         return declared if declared in usages.SIGNING else bound
 
     def build_csr_content(self, item: ContentOptions, usage: str) -> csr_profiles.Content:
-        """Return the subject and extensions for this token key's CSR, from the options in ``item`` and its purpose.
-
-        An encryption key in an HSM can sign a CSR only while it is generated. For such a key, return the content of the
-        CSR that was saved then.
+        """Return the desired subject and extensions, which are those of the stored CSR if the item names none.
 
         Raises:
-            OptionError: An option is invalid, or such a key has no stored CSR that matches the options.
+            OptionError: An option is invalid.
         """
-        if usage in usages.SIGNING or self.on_card:
-            return super().build_csr_content(item, usage)
         if self.stored_csr is None:
-            raise OptionError(
-                "the key was generated without a CSR, and its token does not let it sign one now. Have its "
-                "certificate issued from its public key (private_key_info returns it), or generate a key with "
-                "request: in private_key"
-            )
-        if item.get("challenge_password"):
-            raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
-
+            return super().build_csr_content(item, usage)
         _pem, stored = self.stored_csr
-        if not any(item.get(name) for name in _CONTENT_OPTIONS):
+        if not any(item.get(name) for name in (*_CONTENT_OPTIONS, "challenge_password")):
             return stored
         desired = super().build_csr_content(item, usage)
-        if stored not in (desired, csr_profiles.omit_derived_emails(desired, item)):
-            raise OptionError(
-                f"subject: the CSR that was created with this key has {_describe_csr(stored)}, and its token does not "
-                "let it sign another. Give the same values, omit the options, or replace the key"
-            )
-        return stored
+        is_usable = self.accepts_csr(stored, desired) or stored == csr_profiles.omit_derived_emails(desired, item)
+        return stored if is_usable else desired
+
+    def accepts_csr(self, existing: csr_profiles.Content, desired: csr_profiles.Content) -> bool:
+        """Accept any strong signature hash if the key cannot sign again."""
+        if not self._signs and existing.signature_hash in _STRONG_HASHES:
+            return replace(existing, signature_hash=desired.signature_hash) == desired
+        return existing == desired
+
+    def check_new_csr(self, content: csr_profiles.Content) -> str | None:
+        """Warn if a key in an HSM gets an unsigned CSR; raise OptionError if that would have a challenge password."""
+        if self._signs or self.on_card or self._find_stored_csr(content):
+            return None
+        if content.challenge_password:
+            raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
+        warning = (
+            "its token does not let it sign, so its CSR is unsigned, which the issuer authority accepts and most CAs "
+            "refuse. For those, put a signed CSR of this key at the CSR's path, or rotate the key"
+        )
+        if self.stored_csr:
+            warning += f". Its signed CSR has {_describe_csr(self.stored_csr[1])}"
+        return warning
+
+    def preserve_csr(self, pem: bytes) -> None:
+        """Store a CSR that the key signed before it came into the token, so that a mistyped subject can be undone."""
+        if self._signs or self.stored_csr is not None:
+            return
+        content = csr_profiles.read(pem)
+        is_signed = not unsigned_csr.is_unsigned(csr_profiles.load(pem))
+        if is_signed and content and content.key_id == self.facts.key_id and not content.challenge_password:
+            self.stored_csrs.store({self.facts.key_id: pem})
 
     def build_csr(self, content: csr_profiles.Content) -> bytes:
-        """Return a PEM CSR for this token key: the one saved at its generation, or else a new one with ``content``.
-
-        For a smart card's encryption key, the CSR is unsigned. Raise TokenError if the token refuses to sign.
-        """
-        if self.stored_csr is not None:
-            return self.stored_csr[0]
+        """Return a PEM CSR: signed now, stored, or else unsigned. Raise TokenError if the token refuses to sign."""
         facts = self.facts
-        if self.on_card:
-            return external_csr.write_unsigned(content, facts.public_key)
+        if not self._signs:
+            return self._find_stored_csr(content) or external_csr.write_unsigned(content, facts.public_key)
         return external_csr.write(
             content, facts.public_key, facts.algorithm, lambda info: self._sign(info, content.signature_hash)
         )
 
+    def _find_stored_csr(self, content: csr_profiles.Content) -> bytes | None:
+        """Return the stored CSR as PEM if it has this content."""
+        if self.stored_csr is None:
+            return None
+        pem, stored = self.stored_csr
+        return pem if stored == content else None
+
+    def answer_challenge(self, key_id: str, challenge: Challenge) -> str:
+        """Have the token decrypt or derive the secret of a challenge, and return the answer."""
+        return possession.answer_challenge(card.as_private_key(self.private, self.pin), key_id, challenge)
+
     def build_signer(self) -> Signer:
         """Return what signs the CSR of another key (RFC 9883); raise OptionError if this key may not sign."""
-        if self.facts.bound_usage not in usages.SIGNING:
+        if not self._signs:
             raise OptionError("possession.key: its token does not let it sign")
         return Signer(serialization.load_der_public_key(self.facts.public_key), self._sign)
 
     def _sign(self, message: bytes, hash_name: str | None) -> bytes:
         """Sign ``message`` in the token. ``hash_name`` is None for an algorithm without a separate hash."""
-        return signing.sign(self.handle, self.facts.algorithm, hash_name, message, self.login)
+        login = signing.build_pin_arguments(self.private.attributes, self.pin)
+        return signing.sign(self.private.handle, self.facts.algorithm, hash_name, message, login)
 
 
 class TokenKeys(ProvingStore):
@@ -173,6 +222,7 @@ class TokenKeys(ProvingStore):
         self._tokens = context.stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=context.read_only))
         for token in self._tokens.all:
             token.read_objects()
+        self._state_dir = context.state_dir
         self._stored_csrs = StoredCsrs(context.state_dir)
 
     def find_proving_key(self, access: KeyAccess) -> TokenKey | None:
@@ -191,16 +241,30 @@ class TokenKeys(ProvingStore):
 
         token_key_match.require_match(pair.private)
         facts = token_facts.read_facts(pair.private)
+        key = TokenKey(facts, pair.private, token.pin, self._stored_csrs)
         if facts.bound_usage in usages.SIGNING:
-            return TokenKey(facts, pair.private.handle, signing.build_pin_arguments(pair.private.attributes, token.pin))
+            return key
         if not token.can_copy_objects:
-            return TokenKey(facts, pair.private.handle, on_card=True)
+            return replace(key, on_card=True)
 
         stored = self._stored_csrs.read(facts.key_id)
         if stored is None:
-            shared = shared_csrs.read(token, pair.private.object_id, facts.key_id)
-            return TokenKey(facts, pair.private.handle, stored_csr=shared)
+            return replace(key, stored_csr=shared_csrs.read(token, pair.private.object_id, facts.key_id))
         pem, content, path = stored
         if content is None or content.key_id != facts.key_id:
             raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {path}")
-        return TokenKey(facts, pair.private.handle, stored_csr=(pem, content))
+        return replace(key, stored_csr=(pem, content))
+
+    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate, warnings: list[str]) -> None:
+        """Update the key's certificate on its token.
+
+        Raises:
+            KeyNotFound, OptionError: The token lacks the key of the certificate.
+        """
+        token = self._tokens.get_token(access["key"])
+        pair = token.find_key(uris.parse_key(access["key"])) if token else None
+        if token is None or pair is None:
+            raise explain_missing_key()
+        if pair.private.key_id != identity.key_id_of_certificate(wanted.der):
+            raise OptionError(f"key: {access['key']} is not the key of the CSR; create the CSR again with csr")
+        certificates.keep_current(token, pair.private, wanted, self._state_dir, warnings)

@@ -4,8 +4,8 @@
 """Sign and store the CSRs of nonsigning keys on tokens while the keys are generated.
 
 Such a key signs its own CSR while it is a session object, and never again (tokens.md). The CSR is therefore stored in
-``<state directory>/certificate_requests/<key ID>.pem``, where the module csr finds it. The file is public, and losing
-it does not lose the key.
+``<state directory>/certificate_requests/<key ID>.pem``, where the module csr finds it. A key that has come from a file
+gets its last signed CSR stored there. The file is public, and losing it does not lose the key.
 """
 
 from __future__ import annotations

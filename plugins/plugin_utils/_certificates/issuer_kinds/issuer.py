@@ -56,10 +56,12 @@ class SubjectKey:
     Attributes:
         algorithm: Empty if it is unknown, or the default of the key's usage.
         has_statement: Whether the key cannot sign, and another key signs its CSR (the option ``possession``).
+        is_unsigned: Whether its CSR has no signature, because of the algorithm or of the key's token.
     """
 
     algorithm: str = ""
     has_statement: bool = False
+    is_unsigned: bool = False
 
 
 @dataclass(frozen=True)
@@ -177,6 +179,12 @@ class Issuer(ABC):
         if problem:
             remedy = offer("use the issuer authority for this key, or another algorithm", "correct")
             raise IssuerRefused(f"the issuer {self.kind} cannot certify {key.algorithm} keys: {problem}; {remedy}")
+        if key.is_unsigned and not (self.relies_on_challenge or self.replies_in_files):
+            remedy = offer("Use the issuer authority, or restore the request that the key has signed", "correct")
+            raise IssuerRefused(
+                f"the issuer {self.kind} refuses an unsigned CSR, and this key's token does not let it sign. {remedy}; "
+                "or rotate the key"
+            )
         post_quantum.require_library(key.algorithm)  # the controller validates the CSR and the certificate
 
     def explain_unsupported_key(self, key: SubjectKey) -> str:

@@ -386,9 +386,8 @@ def test_a_token_s_csr_of_an_earlier_release_lacks_the_derived_address(case: Cer
     item = case.item("mail", subject=subject, subject_alt_name=[], extended_key_usage=[], certificate_authority=False)
     assert case.run(item, check_mode=True)["changed"]
     kept = csr_profiles.extract_content(csr_profiles.load(text.encode()))
-    key = TokenKey(
-        key_file.read_facts((case.host.folder / "mail.key").read_bytes(), None), None, stored_csr=(b"", kept)
-    )
+    facts = key_file.read_facts((case.host.folder / "mail.key").read_bytes(), None)
+    key = TokenKey(facts, private=None, pin="", stored_csrs=None, stored_csr=(b"", kept))
     assert key.build_csr_content(item, "key_agreement") == kept
 
 

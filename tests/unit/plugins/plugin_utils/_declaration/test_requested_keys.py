@@ -80,3 +80,10 @@ def test_a_pin_applies_to_its_key_and_that_key_s_predecessors():
         None,
         "own",
     ]
+
+
+def test_extractable_applies_to_its_key_and_that_key_s_predecessors():
+    locations = (ON_TOKEN, ON_TOKEN.replace("mail", "mail." + "b" * 16), ON_TOKEN.replace("mail", "other"), None)
+    keys = [{"key_id": "a", "key": key, "pin": None, "extractable": False} for key in locations]
+    completed = requested_keys.add_pins(keys, [{"key": ON_TOKEN, "pin": None, "extractable": True}])
+    assert [item["extractable"] for item in completed] == [True, True, False, False]

@@ -1,0 +1,266 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep a key's certificate on its token, under the key's ID. Java and mail clients see no key without one.
+
+- A certificate is written if the item requires that, or if the token has an earlier one of the key or of the key that
+  had its label. Only a required certificate fails a task; otherwise a token's refusal is a warning.
+- The new certificate is written before any other is changed, so a killed run leaves the evidence that the next run
+  needs. A card refuses two certificates with one ID, so there a killed renewal can leave none.
+- The certificate of a predecessor gets the predecessor's label, so that old data stays readable.
+- Hosts that share a key may have different certificates. Each leaves another host's valid certificate if that is newer
+  than its own, so all agree on one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import installed_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    build_predecessor_name,
+    build_successor_name,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error, token_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+
+with contextlib.suppress(ImportError):  # opening a token reports a missing library first
+    from pkcs11 import Attribute, ObjectHandleInvalid, PKCS11Error
+
+
+@dataclass(frozen=True)
+class _Facts:
+    """What is compared of a valid certificate."""
+
+    der: bytes = field(repr=False)
+    key_id: str
+    subject: bytes
+    not_before: datetime.datetime
+    not_after: datetime.datetime
+
+
+@dataclass(frozen=True)
+class StoredCertificate:
+    """A certificate object. ``facts`` is None if its value is invalid, as after an interrupted write."""
+
+    item: TokenObject
+    der: bytes = field(repr=False)
+    facts: _Facts | None
+
+    @property
+    def key_id(self) -> str | None:
+        """The ID of the certified key, if the certificate is valid."""
+        return self.facts.key_id if self.facts else None
+
+
+@dataclass(frozen=True)
+class Update:
+    """The changes to the certificates of one key.
+
+    Attributes:
+        new: The DER certificate to write under ``label``; None if the token has it.
+        obsolete: The certificates to remove.
+        relabelled: The certificates of predecessors, each with its new label.
+    """
+
+    key: TokenObject
+    new: bytes | None = field(repr=False)
+    label: str
+    obsolete: list[StoredCertificate]
+    relabelled: list[tuple[StoredCertificate, str]] = field(default_factory=list)
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether applying it changes the token."""
+        return bool(self.new or self.obsolete or self.relabelled)
+
+
+def keep_current(
+    token: OpenToken, key: TokenObject, wanted: WantedCertificate, state_dir: str, warnings: list[str]
+) -> bool:
+    """Bring a key's certificate on its token up to date, and return whether that has changed the token.
+
+    Raises:
+        TokenError: The token refuses a required certificate.
+    """
+    update = plan_upkeep(token, key, wanted, state_dir)
+    if not update.has_changes:
+        return False
+    try:
+        apply(token, update)
+    except TokenError as error:
+        if wanted.is_required:
+            raise TokenError(f"certificate_on_token: {error}; fix that and run again, or remove the option") from error
+        warnings.append(
+            f"the certificate of the key {key.label!r} on the token {token.facts.label!r} is outdated ({error}); "
+            "replace it with the token's own tools"
+        )
+        return False
+    return True
+
+
+def plan_upkeep(token: OpenToken, key: TokenObject, wanted: WantedCertificate, state_dir: str) -> Update:
+    """Return the changes that keep a key's certificate current. There are none if no certificate belongs there."""
+    current = _parse(wanted.der)
+    if current is None:
+        if wanted.is_required:
+            raise FormatError("certificate_on_token: the key's certificate is not valid X.509; have a new one issued")
+        return Update(key, None, key.label, [])
+
+    own = []
+    for stored in _list_of_key(token, key):
+        is_version = stored.facts is None or stored.facts.subject == current.subject
+        if wanted.is_required or is_version or installed_certificates.was_installed(state_dir, stored.der):
+            own.append(stored)
+    orphaned, relabelled = _list_of_former_keys(token, key, wanted.replaced_key_id)
+    earlier = own + orphaned + [stored for stored, _label in relabelled]
+    if not (earlier or wanted.is_required):
+        return Update(key, None, key.label, [])
+
+    # Java's alias for the key is the certificate's label.
+    labels = [stored.item.label for stored in earlier if stored.item.label not in ("", build_successor_name(key.label))]
+    der = _choose_certificate(current, own, state_dir)
+    kept = next((stored for stored in own if stored.der == der and stored.item.label in labels), None)
+    obsolete = [stored for stored in own if stored is not kept]
+    return Update(key, None if kept else der, labels[0] if labels else key.label, obsolete + orphaned, relabelled)
+
+
+def plan_replacement(token: OpenToken, key: TokenObject, der: bytes) -> Update:
+    """Return the changes after which a key has this certificate and no other."""
+    own = _list_of_key(token, key)
+    orphaned, _relabelled = _list_of_former_keys(token, key, None)
+    kept = next((stored for stored in own if stored.der == der), None)
+    obsolete = [stored for stored in own if stored is not kept]
+    return Update(key, None if kept else der, key.label, obsolete + orphaned)
+
+
+def apply(token: OpenToken, update: Update) -> None:
+    """Write, relabel and remove certificates as planned; raise TokenError if the token refuses."""
+    if not token.can_copy_objects:
+        _destroy(token, update.obsolete)
+    if update.new:
+        _write(token, update.new, update.label, update.key.object_id)
+    for stored, label in update.relabelled:
+        _relabel(token, stored, label)
+    if token.can_copy_objects:
+        _destroy(token, update.obsolete)
+
+
+def remove(token: OpenToken, key: TokenObject) -> None:
+    """Remove the certificates of a key that is about to be destroyed; raise TokenError if the token refuses."""
+    own = [stored for stored in _list_of_key(token, key) if stored.key_id == key.key_id]
+    _destroy(token, [stored for stored in own if stored.item.attributes.get("destroyable", True)])
+
+
+def _choose_certificate(current: _Facts, own: Iterable[StoredCertificate], state_dir: str) -> bytes:
+    """Return the newest among this host's current certificate and the unexpired ones that other hosts have stored."""
+    candidates = [current]
+    for stored in own:
+        facts = stored.facts
+        if facts is None or installed_certificates.was_installed(state_dir, stored.der):
+            continue
+        if facts.key_id == current.key_id and facts.not_after > times.now():
+            candidates.append(facts)
+    return max(candidates, key=lambda candidate: (candidate.not_before, candidate.der)).der
+
+
+def _list_of_key(token: OpenToken, key: TokenObject) -> list[StoredCertificate]:
+    """Return the certificate objects with a key's ID. An empty ID links nothing, so there the public key decides."""
+    same_id = [_read(item) for item in token.objects if item.kind == "certificate" and item.object_id == key.object_id]
+    return [stored for stored in same_id if key.object_id or stored.key_id == key.key_id]
+
+
+def _list_of_former_keys(
+    token: OpenToken, key: TokenObject, replaced_key_id: str | None
+) -> tuple[list[StoredCertificate], list[tuple[StoredCertificate, str]]]:
+    """Return the certificates of the keys that had this key's label: of destroyed ones, and of predecessors.
+
+    Apart from ``replaced_key_id``, they are recognized by the kind of ID that this collection gives its keys. Other
+    certificates with the label, such as a CA's, have other IDs.
+    """
+    key_labels = {private.object_id: private.label for private in token.list_private_keys(None)}
+    orphaned = []
+    relabelled = []
+    for item in token.objects:
+        if item.kind != "certificate" or item.object_id == key.object_id:
+            continue
+        if item.label != key.label and replaced_key_id is None:
+            continue
+        stored = _read(item)
+        if stored.key_id is None:
+            continue
+        had_label = item.label == key.label and item.object_id == stored.key_id[:40]
+        if not (had_label or stored.key_id == replaced_key_id):
+            continue
+
+        predecessor_label = build_predecessor_name(key.label, stored.key_id)
+        if item.object_id not in key_labels:
+            orphaned.append(stored)
+        elif key_labels[item.object_id] == predecessor_label and item.label != predecessor_label:
+            relabelled.append((stored, predecessor_label))
+    return orphaned, relabelled
+
+
+def _read(item: TokenObject) -> StoredCertificate:
+    der = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
+    return StoredCertificate(item, der, _parse(der))
+
+
+def _parse(der: bytes) -> _Facts | None:
+    """Return the facts of a certificate, or None if the library cannot read it."""
+    try:
+        with x509_loading.translate_errors():
+            certificate = x509_loading.load_certificate(der)
+            return _Facts(
+                der=der,
+                key_id=identity.key_id_of_public_key(certificate.public_key()),
+                subject=certificate.subject.public_bytes(),
+                not_before=get_validity_time(certificate, "not_valid_before"),
+                not_after=get_validity_time(certificate, "not_valid_after"),
+            )
+    except FormatError:
+        return None
+
+
+def _write(token: OpenToken, der: bytes, label: str, object_id: str) -> None:
+    try:
+        token.session.create_object(importing.build_certificate_template(der, label, bytes.fromhex(object_id)))
+    except PKCS11Error as error:
+        raise TokenError(f"writing the certificate: the token returned {describe_write_error(error)}") from error
+
+
+def _relabel(token: OpenToken, stored: StoredCertificate, label: str) -> None:
+    """Change a certificate's label: in place on a card, and otherwise by a copy, which a killed run may have left."""
+    if not token.can_copy_objects:
+        try:
+            stored.item.handle[Attribute.LABEL] = label
+        except PKCS11Error as error:
+            raise TokenError(f"relabelling a certificate: the token returned {describe_write_error(error)}") from error
+        return
+
+    same_label = [_read(item) for item in token.objects if item.kind == "certificate" and item.label == label]
+    if not any(other.der == stored.der for other in same_label):
+        _write(token, stored.der, label, stored.item.object_id)
+    _destroy(token, [stored])
+
+
+def _destroy(token: OpenToken, certificates: Iterable[StoredCertificate]) -> None:
+    """Destroy certificate objects. Only a card takes several steps for that, and so needs them marked first."""
+    for stored in certificates:
+        if token.can_copy_objects:
+            # Another host that shares the token may just have destroyed it.
+            with token_errors("removing a certificate"), contextlib.suppress(ObjectHandleInvalid):
+                stored.item.handle.destroy()
+        else:
+            key_pairs.destroy_object(stored.item)
+        token.objects = [item for item in token.objects if item is not stored.item]
