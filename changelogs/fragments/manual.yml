@@ -1,3 +1,3 @@
 ---
 minor_changes:
-  - documentation - ``docs/reference/keys.md`` lists the options of ``keyops_keys`` with their defaults, and new guides cover scheduling and policies.
+  - documentation - a new page lists the options of ``keyops_keys``, and new guides cover scheduling, policies and upgrades.

@@ -1,3 +1,3 @@
 ---
 bugfixes:
-  - policy - refusals and findings cite a rule in the section where it was written, such as ``all_usages``, and omit the name of a policy that has none.
+  - policy - refusals and findings cite a rule in the section where it was written, such as ``all_usages``.
