@@ -59,7 +59,6 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
 
 _SHOWN = 10
 _DISK_ACTIONS = {
@@ -233,7 +232,8 @@ def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> s
     if row["state"] == "current" and not outcome:
         return None
     if outcome.get("waits_for"):
-        return f"NOT rotated (it waits for {format_hosts(outcome['waits_for'])})"
+        first, *others = outcome["waits_for"]
+        return f"NOT rotated (it waits for {first}{f' and {len(others)} more' if others else ''})"
 
     cause = "see above"
     if row["state"] == "shared":

@@ -220,9 +220,11 @@ def test_only_the_last_user_destroys_the_key(simulation, name, how):
     assert cluster.hosts[0].token.read_objects() == []
 
 
+@pytest.mark.full(except_first=1)
 @pytest.mark.system
-def test_host_that_has_not_followed_yet_keeps_the_new_key(simulation):
-    cluster, key_id = start(simulation)
+@BOTH_KEYS
+def test_host_that_has_not_followed_yet_keeps_the_new_key(simulation, name):
+    cluster, key_id = start(simulation, name)
     cluster.play("compromise", "localhost,host1", keyops_compromised_keys=[key_id], keyops_reason="stolen")
     keys = cluster.read_keys()
     assert keys[cluster.name] != key_id
@@ -230,6 +232,20 @@ def test_host_that_has_not_followed_yet_keeps_the_new_key(simulation):
     cluster.hosts[0].items[cluster.name]["state"] = "absent"
     cluster.run("provision", "host1")
     assert cluster.read_keys() == keys
+
+    cluster.run("provision", "host2")
+    assert cluster.read_served(cluster.hosts[1]) == keys[name]
+
+
+@pytest.mark.full
+def test_stolen_predecessor_is_removed_once_and_lost_for_no_host(simulation):
+    cluster, key_id = start(simulation, TOKEN_DECRYPTION_KEY, days=61)
+    cluster.run("rotate")
+
+    cluster.run("compromise", keyops_compromised_keys=[key_id], keyops_reason="stolen")
+    assert list(cluster.read_keys()) == [cluster.name]
+    for playbook in ("provision", "rotate", "audit", "status"):
+        assert "lost" not in cluster.run(playbook).screen.lower()
 
 
 @pytest.mark.full
@@ -313,11 +329,11 @@ def test_option_requires_a_vault(simulation):
 
 @pytest.mark.full
 @BOTH_KEYS
-def test_next_run_completes_a_killed_rotation(simulation, name):
+def test_next_run_completes_a_rotation_that_was_killed_at_any_write_to_the_token(simulation, name):
     cluster, key_id = start(simulation, name)
     for step in itertools.count(1):
         variables = {"keyops_rotate_key_ids": [key_id], "keyops_rotate_keep": "0d"}
-        was_killed = cluster.play("rotate", fault=Fault("kill", step), **variables).was_killed
+        was_killed = cluster.play("rotate", fault=Fault("token_kill", step), **variables).was_killed
         simulation.world.hosts.reverse()  # now and then, the other host finds what the killed one has left
         cluster.run("rotate", **variables)
 
@@ -327,3 +343,4 @@ def test_next_run_completes_a_killed_rotation(simulation, name):
         key_id = new_id
         if not was_killed:
             break
+    assert step > 1
