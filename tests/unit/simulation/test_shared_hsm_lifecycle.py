@@ -316,6 +316,27 @@ def test_old_signing_key_that_can_be_relabelled_stays_until_all_services_have_th
     cluster.assert_replaced(key_id)
 
 
+@pytest.mark.full
+@BOTH_KEYS
+def test_hosts_with_names_of_their_own_get_their_certificates(simulation, name):
+    cluster = Cluster(simulation, name)
+    cluster.set_options(certificate_on_token=True)
+    for host in cluster.hosts:
+        host.items[name]["request"]["subject"] = f"CN={host.name}.example.com"
+    key_id = cluster.provision()
+
+    cluster.run("rotate", keyops_rotate_key_ids=[key_id])
+
+    cluster.assert_replaced(key_id)
+    for host in cluster.hosts:
+        certificate = x509.load_pem_x509_certificate(Path(host.items[name]["certificate"]).read_bytes())
+        assert certificate.subject.rfc4514_string() == f"CN={host.name}.example.com"
+    on_token = [found.label for found in cluster.hosts[0].token.read_objects() if found.kind == "certificate"]
+    assert on_token.count(name) == 1
+    cluster.run("provision")  # a host may add the certificate that another has put on the token to its archive
+    assert not cluster.run("provision").changed
+
+
 def test_option_requires_a_vault(simulation):
     cluster = Cluster(simulation, size=1)
     site = simulation.world.build_site()
