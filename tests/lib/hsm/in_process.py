@@ -91,24 +91,31 @@ def watch_durable_steps(path: str, on_step: Callable[[], None]) -> None:
 @contextlib.contextmanager
 def count_rejected_pins(path: str) -> Iterator[list[int]]:
     """Yield a list that gets the return value of each C_Login that a library fails during the block."""
+    failures: list[int] = []
+    with watch_rejected_pins(path, failures.append):
+        yield failures
+
+
+@contextlib.contextmanager
+def watch_rejected_pins(path: str, on_failure: Callable[[int], None]) -> Iterator[None]:
+    """Call ``on_failure`` with the return value of each C_Login that a library fails during the block."""
     table = ctypes.POINTER(_FunctionList)()
     assert ctypes.CDLL(path).C_GetFunctionList(ctypes.byref(table)) == 0
     functions = table.contents.functions
     index = _LOGIN[0]
     address = functions[index]
     original = _load_function(functions, *_LOGIN)
-    failures = []
 
     def log_in(*arguments: int) -> int:
         status = original(*arguments)
         if status:
-            failures.append(status)
+            on_failure(status)
         return status
 
     wrapper = type(original)(log_in)
     functions[index] = ctypes.cast(wrapper, ctypes.c_void_p)
     try:
-        yield failures
+        yield
     finally:
         functions[index] = address
 

@@ -12,16 +12,18 @@ import errno
 import itertools
 import os
 import sqlite3
+from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from unittest import mock
 
 from faults import durable_steps
+from hsm import in_process
 from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
-from simulation import services
+from simulation import services, token_reader
 from simulation.player.runs import Outcome, Run, Site
 from simulation.world import World
 
@@ -32,6 +34,7 @@ _DURABLE_WRITES = (*durable_steps.DURABLE_WRITES, (services.Manager, "load"), (c
 TYPOS = ("vault", "key", "name", "service", "host")
 OUTAGES = ("services", "ca")
 TOKEN_FAULTS = ("absent", "wrong_pin")
+_WRONG_PIN = "last-year's-pin"
 
 
 @dataclass
@@ -44,11 +47,13 @@ class Fault:
         detail: The number of the write or host call at which it happens, or one of ``OUTAGES``, ``TYPOS`` or
             ``TOKEN_FAULTS``.
         has_struck: Whether the run has got that far.
+        rejected_pins: By the label of each token, how often it has rejected a PIN.
     """
 
     kind: str
     detail: int | str
     has_struck: bool = False
+    rejected_pins: Counter[str] = field(default_factory=Counter, repr=False)
 
     def play(self, play: Play, world: World, run: Run) -> Outcome:
         """Run a playbook with this fault."""
@@ -63,14 +68,24 @@ class Fault:
         if self.kind == "token":
             self.has_struck = True
             if self.detail == "wrong_pin":
-                return play(_mistype_pins(site), run)
+                return self._play_with_wrong_pins(play, world, run)
             with _detach_tokens(world):
-                return play(site, run)
+                return play(_omit_token_entries(site), run)
         if self.kind in ("kill", "token_kill"):
             return self._play_with_kill(play, site, run)
         if self.kind == "full_disk":
             return self._play_with_full_disk(play, site, run)
         return self._play_with_second_run(play, site, run)
+
+    def _play_with_wrong_pins(self, play: Play, world: World, run: Run) -> Outcome:
+        """Run with a wrong PIN for every key on a token, and count the logins that the library rejects."""
+        labels = {token.environment["SOFTHSM2_CONF"]: token.label for token in world.list_tokens()}
+
+        def count(_status: int) -> None:
+            self.rejected_pins[labels[os.environ["SOFTHSM2_CONF"]]] += 1
+
+        with _outdate_pin_files(world), in_process.watch_rejected_pins(SOFTHSM, count):
+            return play(_mistype_pins(world.build_site()), run)
 
     def _play_with_kill(self, play: Play, site: Site, run: Run) -> Outcome:
         """Run in a forked process, which exits right after a durable write without cleaning up."""
@@ -157,16 +172,34 @@ def _detach_tokens(world: World) -> Iterator[None]:
         token.attach()
 
 
+def _omit_token_entries(site: Site) -> Site:
+    """Return the inventory without ``keyops_tokens``. The step ``unmount_token`` lets that meet an absent token."""
+    site = replace(site, hosts=copy.deepcopy(site.hosts))
+    for variables in site.hosts.values():
+        variables.pop("keyops_tokens", None)
+    return site
+
+
+@contextlib.contextmanager
+def _outdate_pin_files(world: World) -> Iterator[None]:
+    """Put a wrong PIN into every token's PIN file for a while."""
+    for token in world.list_tokens():
+        token.pin_file.write_text(_WRONG_PIN)
+    yield
+    for token in world.list_tokens():
+        token.pin_file.write_text(token_reader.PIN)
+
+
 def _mistype_pins(site: Site) -> Site:
     """Return the inventory with a wrong PIN for every key on a token."""
     site = replace(site, shared=copy.deepcopy(site.shared), hosts=copy.deepcopy(site.hosts))
     authority = site.shared["keyops_issuer"]["authority"]
     if "key_pin" in authority:
-        authority["key_pin"] = "last-year's-pin"
+        authority["key_pin"] = _WRONG_PIN
     for variables in site.hosts.values():
         for item in variables.get("keyops_keys", []):
             if "pin" in item:
-                item["pin"] = "last-year's-pin"
+                item["pin"] = _WRONG_PIN
     return site
 
 

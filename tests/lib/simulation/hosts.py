@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
+import copy
 import shutil
 from pathlib import Path
 
 from simulation import locations, services, token_reader
-from simulation.tokens import Token
+from simulation.spellings import Spelling
+from simulation.tokens import SO_PIN, Token
 from simulation.volumes import Volume
 
 #: By the name of a key, the service that uses it and how that is notified.
@@ -26,7 +28,10 @@ _SERVICES = {
 #: The same for the keys on a token. Only a host with a token has these services.
 _TOKEN_SERVICES = {"hsm-tls": ("envoy", "reload"), "hsm-mail": ("decryptor", "restart")}
 _ALL_SERVICES = {**_SERVICES, **_TOKEN_SERVICES}
-TOKEN_KEYS = TOKEN_TLS_KEY, TOKEN_DECRYPTION_KEY = tuple(_TOKEN_SERVICES)
+SERVED_TOKEN_KEYS = TOKEN_TLS_KEY, TOKEN_DECRYPTION_KEY = tuple(_TOKEN_SERVICES)
+#: The key of a CA that another program runs. It has no certificate and no service here.
+TOKEN_CA_KEY = "hsm-ca"
+TOKEN_KEYS = (*SERVED_TOKEN_KEYS, TOKEN_CA_KEY)
 DECRYPTION_KEYS = ("mail", "backup", "alice", TOKEN_DECRYPTION_KEY)
 #: The keys that an operator can add to the inventory.
 KEY_NAMES = ("www", "api", "shop", "smtp", "partner", "mail", "backup")
@@ -39,6 +44,9 @@ def is_for_decryption(item: dict) -> bool:
 
 def set_algorithm(item: dict, is_post_quantum: bool, is_strong: bool = False) -> None:
     """Set an item's algorithm, and the usage that a decryption key of that algorithm has."""
+    if item.get("unwrap"):
+        item.update(usage="key_transport", algorithm="rsa-3072" if is_strong else "rsa-2048")
+        return
     is_post_quantum &= not locations.is_on_token(item["key"])
     if is_for_decryption(item):
         item["usage"] = "key_transport" if is_post_quantum else "key_agreement"
@@ -60,7 +68,8 @@ class Host:
         is_post_quantum: Whether its new items have ML-DSA and ML-KEM keys.
         boots: How often it was installed or rebooted.
         disk: Everything that a backup has and a reinstallation erases.
-        token: The host's token, if it has one. A reinstallation erases that too.
+        token: The host's token, if it has one. A reinstallation erases that too, unless it is shared.
+        spelling: How the URIs in its items are written.
     """
 
     def __init__(self, name: str, directory: Path, is_post_quantum: bool = False) -> None:
@@ -74,6 +83,7 @@ class Host:
         self.variables: dict = {}
         self.volume: Volume | None = None
         self.token: Token | None = None
+        self.spelling = Spelling()
         self.boots = 0
         self.is_reachable = True
         self.is_out_of_service = False
@@ -91,13 +101,35 @@ class Host:
         for service, _action in _SERVICES.values():
             self.manager.write(service, services.Service())
         if self.token:
-            self.token.replace()
             self._install_token_services()
+            if not self.token.is_shared:
+                self.token.replace()
 
-    def add_token(self) -> None:
-        """Give the host an empty token, and the services that can use it."""
-        self.token = Token(self.directory.with_suffix(".hsm"), self.directory.name)
+    def add_token(self, shared: Token | None = None) -> None:
+        """Give the host a shared token or an empty one of its own, and the services that can use it."""
+        self.token = shared or Token(self.directory.with_suffix(".hsm"), self.directory.name)
         self._install_token_services()
+
+    def locate(self, label: str = "") -> str:
+        """Return the URI of the object with this label on the host's token, or else of the token."""
+        return self.spelling.build_uri(self.token.label, label)
+
+    def write_uris(self) -> None:
+        """Write the inventory's URIs and PINs in the host's present spelling."""
+        for name, item in self.items.items():
+            if name in TOKEN_KEYS:
+                self._write_uri(name, item)
+        if "keyops_tokens" in self.variables:
+            self.declare_token()
+
+    def _write_uri(self, name: str, item: dict) -> None:
+        item.update(key=self.locate(name), pin=token_reader.PIN)
+        if self.spelling.pin_file:
+            del item["pin"]
+
+    def declare_token(self, **options: object) -> None:
+        """Put the token into ``keyops_tokens``, so that ``provision`` initializes it if necessary."""
+        self.variables["keyops_tokens"] = [{"uri": self.locate(), "pin": token_reader.PIN, "so_pin": SO_PIN, **options}]
 
     def _install_token_services(self) -> None:
         for service, _action in _TOKEN_SERVICES.values():
@@ -142,7 +174,7 @@ class Host:
             },
         }
         if name in TOKEN_KEYS:
-            item.update(key=self.token.locate(name), pin=token_reader.PIN)
+            self._put_on_token(name, item)
         set_algorithm(item, self.is_post_quantum and name != "smime")
         if name == "sops":
             item = {"key": item["key"], "usage": "key_agreement", "format": "age"}
@@ -157,13 +189,33 @@ class Host:
             item["request"]["extended_key_usage"] = ["emailProtection"]
         elif name == "partner":
             item["issuer"] = False
-        elif name == TOKEN_DECRYPTION_KEY:
-            item.update(archive=True, extractable=True)
         elif name == "www":
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
         self.declare(name, item)
         return item
+
+    def _put_on_token(self, name: str, item: dict) -> None:
+        self._write_uri(name, item)
+        if self.token.is_shared:
+            item["shared_hsm"] = self.token.label
+        if name == TOKEN_CA_KEY:
+            item["usage"] = "certificate_signing"
+            del item["certificate"], item["request"]
+        elif name == TOKEN_DECRYPTION_KEY:
+            item.update(archive=True, extractable=True)
+            if self.token.unwraps:
+                item["unwrap"] = True
+
+    def share_token_key(self, source: Host, name: str) -> None:
+        """Declare a key of the shared token with the options that another host has, but with this host's own files."""
+        own = self.add_item(name)
+        item = copy.deepcopy(source.items[name])
+        self._write_uri(name, item)
+        if "request" in own:
+            item["certificate"] = own["certificate"]
+            item["request"]["path"] = own["request"]["path"]
+        self.declare(name, item)
 
     def add_volume(self) -> Volume:
         """Format a LUKS volume, and declare it."""

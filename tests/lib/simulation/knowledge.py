@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from simulation.checks import secrets
+from simulation.checks import secrets, tokens
 from simulation.checks.transition import Transition
 
 
@@ -16,6 +16,7 @@ def record(step: Transition) -> None:
     if not (step.fault and step.fault.has_struck):  # the vault is told after the CA
         told.revocations.update(step.after.revoked - step.before.revoked)
     _record_stopped_services(step)
+    _record_token_users(step)
     if step.is_success_of("provision"):
         _record_declared_keys(step)
     if step.is_success_of("compromise"):
@@ -47,6 +48,21 @@ def _record_stopped_services(step: Transition) -> None:
                 stopped.pop((host, name), None)
             elif served in step.before.files and not step.is_mistyped:
                 stopped[host, name] = host.boots
+
+
+def _record_token_users(step: Transition) -> None:
+    """Record who may use a key on a token, who certainly does, and who has given it up."""
+    told = step.ledger.told
+    for host, name, item in tokens.list_token_items(step.list_hosts()):
+        key = step.after.find_key(item["key"])
+        if item.get("state") == "absent":
+            told.token_keys.pop((host.name, name), None)
+            continue
+        step.ledger.token_users.setdefault((host.token, name), set()).add(host.name)
+        if key and step.is_success_of("provision"):
+            told.token_keys[host.name, name] = key.key_id
+    for host, name in step.list_token_leavers():
+        step.ledger.token_users.get((host.token, name), set()).discard(host.name)
 
 
 def _record_declared_keys(step: Transition) -> None:

@@ -15,9 +15,10 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from simulation import age_format, pki, services
+from simulation import age_format, locations, pki, services
 from simulation.hosts import Host
 from simulation.token_reader import TokenObject
+from simulation.tokens import Token
 from simulation.vault_reader import VaultContents
 from simulation.world import World
 
@@ -59,7 +60,7 @@ class Copy:
     """A file or token object with a private key.
 
     Attributes:
-        path: The file's path, or the object's URI.
+        path: The file's path, or the object's URI as the host spells it. Each host of a shared token has a copy.
         shows_signing: Whether the file or object, or a certificate in its directory, shows that the key signs.
         has_signing_certificate: Whether such a certificate does.
     """
@@ -87,6 +88,7 @@ class Told:
         owners: By key ID, the ``key_owner`` of its item, or None, during the last successful ``provision``.
         departed: The owners whose departure has succeeded.
         with_owners: The IDs of the keys that people use on their own devices: delivered and imported ones.
+        token_keys: By host name and label, the ID of the key on a token during the last successful ``provision``.
     """
 
     holds: dict[str, str] = field(default_factory=dict)
@@ -100,6 +102,7 @@ class Told:
     owners: dict[str, str | None] = field(default_factory=dict)
     departed: set[str] = field(default_factory=set)
     with_owners: set[str] = field(default_factory=set)
+    token_keys: dict[tuple[str, str], str] = field(default_factory=dict)
 
 
 @dataclass
@@ -128,7 +131,12 @@ class State:
 
     def find_key(self, path: str) -> Key | None:
         """Return the key at this path or URI."""
-        return next((copy.key for copy in self.copies if copy.path == path), None)
+        return next((copy.key for copy in self.list_copies(path)), None)
+
+    def list_copies(self, path: str) -> list[Copy]:
+        """Return the copies at this path, or at this URI in any spelling."""
+        name = locations.get_name(path)
+        return [copy for copy in self.copies if locations.get_name(copy.path) == name]
 
     def is_on_a_host(self, key: Key) -> bool:
         """Return whether any host has a copy of a key."""
@@ -152,7 +160,9 @@ class Ledger:
         stopped_services: By host and key name, the host's ``boots`` when a run left the key's service stopped.
         recovered_files: The content of each file that a recovery has written.
         misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
-        lost_token_keys: By host, the decryption key that was in use when its token last lost it.
+        lost_token_keys: By token and label, the key that was in use when the token last lost it.
+        token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
+        was_vault_restored: Whether a backup has ever replaced the vault.
     """
 
     def __init__(self, world: World) -> None:
@@ -164,7 +174,9 @@ class Ledger:
         self.stopped_services: dict[tuple[Host, str], int] = {}
         self.recovered_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
-        self.lost_token_keys: dict[Host, Key | None] = {}
+        self.lost_token_keys: dict[tuple[Token, str], Key] = {}
+        self.token_users: dict[tuple[Token, str], set[str]] = {}
+        self.was_vault_restored = False
         self._world = world
         self._deposits: dict[bytes, VaultContents] = {}
         self._ever_revoked: set[int] = set()
@@ -237,7 +249,7 @@ class Ledger:
                 key = self.add_key(found.private_key)
                 key.is_from_token = True
                 signs = "sign" in found.flags
-                copies.append(Copy(key, host, host.token.locate(found.label), signs, has_signing_certificate=False))
+                copies.append(Copy(key, host, host.locate(found.label), signs, has_signing_certificate=False))
         order = list(self.keys.values())
         return sorted(copies, key=lambda copy: -order.index(copy.key))
 
@@ -313,7 +325,7 @@ def _describe_token(host: Host, objects: list[TokenObject]) -> dict[str, bytes]:
     for found in objects:
         suffix = "" if found.kind == "private key" else f" ({found.kind})"
         description = f"{found.file.name} {found.key_id} {sorted(found.flags)}"
-        descriptions.setdefault(host.token.locate(found.label) + suffix, []).append(description)
+        descriptions.setdefault(host.locate(found.label) + suffix, []).append(description)
     return {name: str(sorted(lines)).encode() for name, lines in descriptions.items()}
 
 

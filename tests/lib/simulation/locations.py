@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import functools
 import re
+from urllib.parse import unquote
 
 
 def is_on_token(location: str) -> bool:
@@ -16,18 +18,25 @@ def is_on_token(location: str) -> bool:
 
 def read_label(uri: str) -> str:
     """Return the label of the object that a URI names."""
-    return re.search("object=([^;?]+)", uri)[1]
+    return _read_attribute(uri, "object")
 
 
+def _read_attribute(uri: str, name: str) -> str:
+    match = re.search(f"[:;]{name}=([^;?]+)", uri)
+    return unquote(match[1]) if match else ""
+
+
+@functools.lru_cache(maxsize=4096)
 def get_name(location: str) -> str:
-    """Return the part of a location to which a rotation appends its suffixes: a path, or a URI without its query."""
-    return location.partition("?")[0]
+    """Return what identifies a location, however it is spelt. A rotation appends its suffixes to that."""
+    if not is_on_token(location):
+        return location
+    return f"pkcs11:token={_read_attribute(location, 'token')};object={read_label(location)}"
 
 
 def locate_successor(location: str) -> str:
     """Return the location of a key's successor."""
-    name, separator, query = location.partition("?")
-    return f"{name}.next{separator}{query}"
+    return f"{get_name(location)}.next"
 
 
 def belongs_to(location: str, item: dict) -> bool:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, mldsa
+from cryptography.hazmat.primitives.asymmetric import ec, mldsa, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from simulation.clock import Clock
@@ -63,6 +63,8 @@ def name_algorithm(private_key: object) -> str:
     """Return the name that a policy has for a key's algorithm, such as ``ec-p256`` or ``ml-dsa-44``."""
     if isinstance(private_key, ec.EllipticCurvePrivateKey):
         return f"ec-p{private_key.curve.key_size}"
+    if isinstance(private_key, rsa.RSAPrivateKey):
+        return f"rsa-{private_key.key_size}"
     name = type(private_key).__name__.removesuffix("PrivateKey").lower()
     return re.sub("^ml(dsa|kem)", r"ml-\1-", name)
 

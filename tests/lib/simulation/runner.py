@@ -146,15 +146,14 @@ class Simulation:
                 locations.get_name(item["key"]) for item in host.items.values() if item.get("destroy_unarchived")
             )
             for copy in self.state.copies:
-                copy.key.is_loss_accepted |= copy.path.startswith(paths)
+                copy.key.is_loss_accepted |= locations.get_name(copy.path).startswith(paths)
 
             paths = tuple(
                 locations.get_name(item["key"]) for item in host.items.values() if item.get("old_keys") == "expendable"
             )
             for copy in self.state.copies:
-                is_predecessor = copy.path.startswith(paths) and locations.get_name(copy.path).endswith(
-                    copy.key.key_id[:16]
-                )
+                name = locations.get_name(copy.path)
+                is_predecessor = name.startswith(paths) and name.endswith(copy.key.key_id[:16])
                 copy.key.is_loss_accepted |= is_predecessor
 
     def list_declared_keys(self) -> list[Key]:

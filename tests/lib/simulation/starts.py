@@ -64,17 +64,37 @@ LOST_ARCHIVE = Start(
     omitted_fleet_choices=("shared", "reuse_keys"),
 )
 
-#: A host has a TLS key and an archived decryption key on its token, and the CA's key is on another.
+#: A host has a TLS key, an archived decryption key and a CA key on its token. The fleet's CA has another token.
 TOKENS = Start(
     "tokens",
-    commands=("move_ca_to_token", "add_token_keys host=host1"),
+    commands=("move_ca_to_token", "add_token_keys host=host1", "add_ca_key host=host1"),
     favoured_steps=(
         "rotate_token_key",
         "rotate_token_key",
         "lose_token",
+        "replace_token",
+        "respell_uris",
+        "put_certificate_on_token",
         "run_without_tokens",
         "scheduled_rotate",
         "steal_key",
+    ),
+    omitted_fleet_choices=("post_quantum",),
+    needs_tokens=True,
+)
+
+#: Both hosts use the same TLS key and the same decryption key on one HSM.
+SHARED_HSM = Start(
+    "shared HSM",
+    commands=("share_token",),
+    favoured_steps=(
+        "rotate_token_key",
+        "join_hsm",
+        "leave_hsm",
+        "run_without_tokens",
+        "scheduled_rotate",
+        "steal_key",
+        "retire_host",
     ),
     omitted_fleet_choices=("post_quantum",),
     needs_tokens=True,
@@ -95,7 +115,7 @@ ESCROW = Start(
 )
 
 #: The histories of one run take these in turn.
-CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE, TOKENS, ESCROW)
+CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE, TOKENS, ESCROW, SHARED_HSM)
 
 
 def list_seeds(first: str, count: int) -> list[str]:

@@ -11,12 +11,14 @@ from __future__ import annotations
 
 import functools
 import hashlib
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from asn1crypto import core, keys
+from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from hsm.softhsm_object import parse_attributes
 
@@ -28,6 +30,11 @@ _CLASS = 0x0
 _PRIVATE = 0x2
 _LABEL = 0x3
 _VALUE = 0x11
+_ID = 0x102
+_MODULUS = 0x120
+_PUBLIC_EXPONENT = 0x122
+#: In the order of RSAPrivateNumbers: both primes, the private exponent, both CRT exponents, and the coefficient.
+_RSA_SECRETS = (0x124, 0x125, 0x123, 0x126, 0x127, 0x128)
 _EC_PARAMS = 0x180
 _EC_POINT = 0x181
 _TOKEN_SERIAL = 0x8000534A
@@ -56,15 +63,19 @@ class TokenObject:
 
     Attributes:
         flags: The names of the boolean attributes that are true.
-        key_id, private_key: None unless it is an elliptic curve key, or its private key.
+        object_id: The attribute by which programs pair a key with its certificate.
+        key_id: The ID of the key, or of the certificate's key. A secret key has none.
+        private_key, certificate: None unless the object is of that kind.
     """
 
     file: Path
     kind: str
     label: str
     flags: frozenset[str]
+    object_id: bytes
     key_id: str | None
-    private_key: ec.EllipticCurvePrivateKey | None = field(compare=False, repr=False)
+    private_key: object | None = field(compare=False, repr=False)
+    certificate: x509.Certificate | None = field(repr=False)
 
 
 def read_objects(directory: Path) -> list[TokenObject]:
@@ -83,6 +94,11 @@ def read_serial(directory: Path) -> str:
     return _parse(token_file.read_bytes())[_TOKEN_SERIAL].decode()
 
 
+def has_user_pin(directory: Path) -> bool:
+    """Return whether SoftHSM's directory has a token that is ready for use."""
+    return any(_parse(file.read_bytes()).get(_USER_PIN_BLOB) for file in directory.glob("*/token.object"))
+
+
 def _parse(content: bytes) -> dict[int, bytes]:
     return {attribute: value for attribute, _kind, value in parse_attributes(content)}
 
@@ -97,19 +113,40 @@ def _read_object(file: Path, content: bytes, pin_blob: bytes) -> TokenObject:
         return _decrypt(_unlock(pin_blob), value) if value and "private" in flags else value
 
     kind = _CLASSES[int.from_bytes(attributes[_CLASS], "big")]
-    key_id = None
-    private_key = None
-    if _EC_PARAMS in attributes:
-        curve = _CURVES[keys.NamedCurve.load(read(_EC_PARAMS)).native]
-        if kind == "private key":
-            private_key = ec.derive_private_key(int.from_bytes(read(_VALUE), "big"), curve)
-            public_key = private_key.public_key()
-        else:
-            point = core.OctetString.load(read(_EC_POINT)).native
-            public_key = ec.EllipticCurvePublicKey.from_encoded_point(curve, point)
+    private_key = public_key = certificate = key_id = None
+    if kind == "private key":
+        private_key = _load_private_key(read)
+        public_key = private_key.public_key()
+    elif kind == "public key":
+        public_key = _load_public_key(read)
+    elif kind == "certificate":
+        certificate = x509.load_der_x509_certificate(read(_VALUE))
+        public_key = certificate.public_key()
+
+    if public_key:
         encoded = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
         key_id = hashlib.sha256(encoded).hexdigest()
-    return TokenObject(file, kind, read(_LABEL).decode(), flags, key_id, private_key)
+    return TokenObject(file, kind, read(_LABEL).decode(), flags, read(_ID), key_id, private_key, certificate)
+
+
+def _load_private_key(read: Callable[[int], bytes]) -> object:
+    if read(_EC_PARAMS):
+        return ec.derive_private_key(int.from_bytes(read(_VALUE), "big"), _read_curve(read))
+    secrets = [int.from_bytes(read(attribute), "big") for attribute in _RSA_SECRETS]
+    numbers = rsa.RSAPrivateNumbers(*secrets, _load_public_key(read).public_numbers())
+    return numbers.private_key(unsafe_skip_rsa_key_validation=True)
+
+
+def _load_public_key(read: Callable[[int], bytes]) -> object:
+    if read(_EC_PARAMS):
+        point = core.OctetString.load(read(_EC_POINT)).native
+        return ec.EllipticCurvePublicKey.from_encoded_point(_read_curve(read), point)
+    exponent = int.from_bytes(read(_PUBLIC_EXPONENT), "big")
+    return rsa.RSAPublicNumbers(exponent, int.from_bytes(read(_MODULUS), "big")).public_key()
+
+
+def _read_curve(read: Callable[[int], bytes]) -> ec.EllipticCurve:
+    return _CURVES[keys.NamedCurve.load(read(_EC_PARAMS)).native]
 
 
 @functools.lru_cache(maxsize=64)

@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A SoftHSM2 token that belongs to one machine. No backup has it."""
+"""A SoftHSM2 token that belongs to one machine, or that several share like a network HSM. No backup has it."""
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pkcs11
@@ -35,23 +37,44 @@ class Token:
     Attributes:
         store: SoftHSM's directory of tokens.
         environment: The variables with which the library finds the token.
+        is_shared: Whether it is a network HSM, whose label is also its name in ``shared_hsm``.
+        unwraps: Whether its decryption key is an RSA key with which the service unwraps session keys.
+        pin_file: A file with the user PIN.
     """
 
-    def __init__(self, directory: Path, label: str) -> None:
+    def __init__(self, directory: Path, label: str, is_shared: bool = False) -> None:
         """Initialize a token in a new directory."""
         self.label = label
+        self.is_shared = is_shared
+        self.unwraps = False
+        self.pin_file = directory / "pin"
         self.store = directory / "tokens"
         self._configuration = directory / "softhsm2.conf"
         self.environment = {"SOFTHSM2_CONF": str(self._configuration)}
         self.store.mkdir(parents=True)
         (directory / "empty").mkdir()
+        self.pin_file.touch(0o600)
+        self.pin_file.write_text(PIN)
         self.attach()
         self.replace()
 
-    def replace(self) -> None:
-        """Put an empty token with the same label and PINs in this one's place, with the vendor's tool."""
+    def remove(self) -> None:
+        """Leave only an uninitialized slot, as in a new HSM."""
         shutil.rmtree(self.store)
         self.store.mkdir()
+
+    @contextlib.contextmanager
+    def unmount(self) -> Iterator[None]:
+        """Leave an empty mount point for a while. Mounting the store again hides what was written there."""
+        volume = self.store.rename(self.store.with_name("unmounted"))
+        self.store.mkdir()
+        yield
+        shutil.rmtree(self.store)
+        volume.rename(self.store)
+
+    def replace(self) -> None:
+        """Put an empty token with the same label and PINs in this one's place, with the vendor's tool."""
+        self.remove()
         command = [shutil.which("softhsm2-util"), "--init-token", "--free", "--label", self.label]
         subprocess.run(
             [*command, "--pin", PIN, "--so-pin", SO_PIN], env=self.environment, capture_output=True, check=True
@@ -69,11 +92,6 @@ class Token:
         self._configuration.write_text(
             f"directories.tokendir = {store}\nobjectstore.backend = file\nlog.level = ERROR\n"
         )
-
-    def locate(self, label: str = "") -> str:
-        """Return the URI of the object with this label, or else of the token."""
-        name = f";object={label}" if label else ""
-        return f"pkcs11:token={self.label}{name}?module-path={SOFTHSM}"
 
     def read_objects(self) -> list[TokenObject]:
         """Return the token's objects, even while it is detached."""

@@ -10,10 +10,11 @@ from pathlib import Path
 
 from simulation import pki, token_reader
 from simulation.clock import Clock
-from simulation.hosts import Host
+from simulation.hosts import TOKEN_KEYS, Host
 from simulation.people import Office
 from simulation.player.runs import Site
 from simulation.policy import Policy
+from simulation.spellings import Spelling
 from simulation.tokens import Token
 
 _CA_HOST = "ca1"
@@ -29,6 +30,7 @@ class World:
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
         ca_token: The token that has the CA's key, or None while that is in a file.
+        shared_token: The network HSM, if the fleet has one.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -40,6 +42,7 @@ class World:
         self.authority = pki.Authority(directory / "ca", clock)
         self.is_ca_on_controller = True
         self.ca_token: Token | None = None
+        self.shared_token: Token | None = None
         self.is_post_quantum = False
         self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
@@ -72,7 +75,14 @@ class World:
 
     def list_tokens(self) -> list[Token]:
         """Return the tokens of the CA and of the hosts in the inventory."""
-        return list(self._find_tokens().values())
+        return list(dict.fromkeys(self._find_tokens().values()))
+
+    def list_sharers(self, host: Host, name: str) -> list[Host]:
+        """Return the hosts whose items of this name are for the same key: this one, and others on a shared token."""
+        if name not in TOKEN_KEYS:
+            return [host]
+        others = [other for other in self.hosts if other is not host and other.token is host.token]
+        return [host, *(other for other in others if name in other.list_present_items())]
 
     def _find_tokens(self) -> dict[str, Token]:
         tokens = {_CA_HOST: self.ca_token, **{host.name: host.token for host in self.hosts}}
@@ -102,7 +112,7 @@ class World:
         unreachable = {host.name for host in self.hosts if not host.is_reachable}
         authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
         if self.ca_token:
-            authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)
+            authority.update(key=Spelling().build_uri(self.ca_token.label, "ca"), key_pin=token_reader.PIN)
         if not self.is_ca_on_controller:
             authority["host"] = _CA_HOST
             hosts[_CA_HOST] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
@@ -119,6 +129,12 @@ class World:
             **self.variables,
         }
         environments = {name: token.environment for name, token in self._find_tokens().items()}
+        libraries = frozenset(host.spelling.library for host in self.hosts)
         return Site(
-            self.desk / "inventory.json", shared, hosts, frozenset(unreachable), token_environments=environments
+            self.desk / "inventory.json",
+            shared,
+            hosts,
+            frozenset(unreachable),
+            token_environments=environments,
+            token_libraries=libraries,
         )

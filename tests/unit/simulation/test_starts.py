@@ -7,7 +7,8 @@
 import random
 
 import pytest
-from simulation import history, starts
+from simulation import history, pki, starts
+from simulation.checks import serving
 from simulation.choices import Choices
 from simulation.steps import STEPS
 
@@ -74,6 +75,19 @@ def test_keys_on_a_token_are_certified_by_a_ca_on_another(simulation):
     assert signing.is_from_token and signing.certificates
     assert decrypting.is_from_token and decrypting.certificates
     assert simulation.state.vault.can_open(decrypting.key_id, simulation.world.office.list_current())
+
+
+@pytest.mark.system
+@pytest.mark.needs("softhsm2")
+def test_both_hosts_serve_the_only_keys_of_a_shared_hsm(simulation):
+    _prepare(simulation, starts.SHARED_HSM)
+
+    private_keys = [found for found in simulation.world.shared_token.read_objects() if found.private_key]
+    assert simulation.last.is_success_of("provision")
+    assert [key.label for key in private_keys] == ["hsm-mail", "hsm-tls"]
+    for host in simulation.world.hosts:
+        for key in private_keys:
+            assert pki.compute_key_id(serving.read_served_chain(host, key.label)[0].public_key()) == key.key_id
 
 
 @pytest.mark.system

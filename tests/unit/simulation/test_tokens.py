@@ -12,7 +12,8 @@ from faults import durable_steps
 from harness import prerequisites
 from hsm import in_process
 from hsm.tokens import SOFTHSM
-from simulation import history, pki, starts, token_reader, tokens
+from simulation import history, locations, pki, starts, token_reader, tokens
+from simulation.spellings import Spelling
 
 
 @pytest.fixture(name="token")
@@ -54,6 +55,16 @@ def test_only_changes_of_token_objects_are_kill_points(token):
 
     assert states == [["first"], ["first", "second"], ["second"]]
     assert ending.value == "done"
+
+
+def test_all_spellings_of_a_uri_have_one_name(tmp_path):
+    respelt = Spelling("/opt/hsm.so", tmp_path / "pin", is_reversed=True, is_encoded=True, object_ids={"tls": b"\x01"})
+
+    uri = respelt.build_uri("ops", "tls")
+
+    assert uri == f"pkcs11:id=%01;object=%74ls;token=%6Fps?module-path=/opt/hsm.so&pin-source=file:{tmp_path}/pin"
+    assert locations.get_name(uri) == locations.get_name(Spelling().build_uri("ops", "tls"))
+    assert locations.get_name(uri) != locations.get_name(Spelling().build_uri("ops", "mail"))
 
 
 def test_each_use_of_the_library_sees_only_its_own_token(token, tmp_path):

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from cryptography import x509
 
-from simulation import drill, pki
+from simulation import drill, locations, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 
@@ -26,7 +26,9 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
         return
     status = drill.read_status_file(step.world)
     for host in step.list_hosts():
-        rows = {row["key"]: row for row in status["installed"] if row["host"] == host.name}
+        listed = [row for row in status["installed"] if row["host"] == host.name]
+        rows = {locations.get_name(row["key"]): row for row in listed}
+        require(len(rows) == len(listed), _PROMISE, f"a key is listed in two spellings: {listed}")
         yield from _check_host(step, host, rows)
 
     crl = step.after.crl
@@ -58,7 +60,7 @@ def _list_observed_items(step: Transition, host: Host) -> list[dict]:
 
 def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator[str]:
     for item in _list_observed_items(step, host):
-        row = rows.get(item["key"])
+        row = rows.get(locations.get_name(item["key"]))
         detail = f"for {item['key']}, it has {row}"
         chain = _read_chain(step, item)
         if row is None and step.is_skipped(item):

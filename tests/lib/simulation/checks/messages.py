@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator
 
-from simulation import drill, pki
+from simulation import drill, locations, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import is_for_decryption
 from simulation.ledger import Key, Ledger, State
@@ -79,7 +79,7 @@ def check_mistyped_vault(step: Transition) -> Iterator[str]:
     for host in step.world.hosts:
         receipts = f"{host.disk}/state/receipts/"
         changes = [path for path in changed if path.startswith((receipts, str(host.keys_dir)))]
-        declared = {item["key"] for item in host.items.values()}
+        declared = {locations.get_name(item["key"]) for item in host.items.values()}
         has_receipt = not declared.isdisjoint(_list_receipt_locations(step.before, receipts))
         if has_receipt and changes and step.run.playbook == "import_keys":
             # An import names none of the host's own keys, and a host may use several vaults.
@@ -97,7 +97,7 @@ def _list_receipt_locations(state: State, directory: str) -> Iterator[str]:
     """Yield the key file that each receipt in a directory names."""
     for path, content in state.files.items():
         if path.startswith(directory) and path.endswith(".json"):
-            yield json.loads(content)["place"].partition("#")[0]
+            yield locations.get_name(json.loads(content)["place"].partition("#")[0])
 
 
 def _is_available(key: Key, state: State, agents: Collection[Agent]) -> bool:

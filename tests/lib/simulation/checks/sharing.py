@@ -14,7 +14,7 @@ from itertools import combinations, permutations
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from simulation import pki
+from simulation import locations, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 from simulation.ledger import Copy, State
@@ -105,7 +105,10 @@ def check_audited_copies(step: Transition) -> Iterator[str]:
         if len(copies) < 2 or not all(_is_declared(copy) for copy in copies):
             continue
         has_ever_signed = any(pki.allows_signing(certificate) for certificate in key.certificates.values())
-        if any(copy.shows_signing for copy in copies):
+        if all(locations.is_on_token(copy.path) and copy.host.token.is_shared for copy in copies):
+            require(key.key_id not in reported, "sharing: audit", f"{key.name} on the shared HSM counts as copied")
+            yield "sharing: the audit accepts a key on a shared HSM"
+        elif any(copy.shows_signing for copy in copies):
             if not step.world.variables.get("keyops_audit_accepted"):
                 require(key.key_id in reported, "sharing: audit", f"the copies of {key.name}, which signs, have passed")
                 yield "sharing: the audit reports copies of a signing key"

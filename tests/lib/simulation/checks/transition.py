@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from cryptography import x509
 
 from simulation.faults import Fault
-from simulation.hosts import Host
+from simulation.hosts import TOKEN_KEYS, Host
 from simulation.ledger import Key, Ledger, State
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
@@ -79,6 +79,15 @@ class Transition:
         key_ids = list(self.run.variables.get("keyops_compromised_keys", []))
         key_ids += self.ledger.told.host_thefts.get(self.run.variables.get("keyops_compromised_host"), [])
         return [self.ledger.keys[key_id] for key_id in key_ids]
+
+    def list_token_leavers(self) -> Iterator[tuple[Host, str]]:
+        """Yield the host and item name of each key on a token that a successful run has given up."""
+        for host in self.list_hosts():
+            is_retired = self.is_success_of("retire_host") and host.name in self.run.list_named_hosts()
+            for name, item in host.items.items():
+                is_removed = self.is_success_of("provision") and item.get("state") == "absent"
+                if name in TOKEN_KEYS and (is_removed or (is_retired and not self.run.variables.get("keyops_rebuilt"))):
+                    yield host, name
 
     def list_hosts(self) -> list[Host]:
         """Return the hosts within the run's limit."""

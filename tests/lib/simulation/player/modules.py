@@ -136,10 +136,14 @@ def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _v
     return _serialize(process.result)
 
 
-def _own_library(call: Call) -> contextlib.AbstractContextManager:
+@contextlib.contextmanager
+def _own_library(call: Call) -> Iterator[None]:
     """Give a call on a host with a token a PKCS#11 library that is not initialized yet, and sees only that token."""
     environment = call.site.token_environments.get(call.host)
-    return in_process.fresh_library(SOFTHSM, environment) if environment else contextlib.nullcontext()
+    with contextlib.ExitStack() as libraries:
+        for path in {SOFTHSM, *call.site.token_libraries} if environment else ():
+            libraries.enter_context(in_process.fresh_library(path, environment))
+        yield
 
 
 class _ModuleProcess:

@@ -49,6 +49,7 @@ class Site:
         unreachable: The names of the hosts that do not answer.
         before_call: Called before a module starts on a host.
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
+        token_libraries: The paths under which the hosts load SoftHSM.
     """
 
     inventory: Path
@@ -57,6 +58,7 @@ class Site:
     unreachable: frozenset[str] = frozenset()
     before_call: Callable[[], None] = lambda: None
     token_environments: dict[str, dict[str, str]] = field(default_factory=dict)
+    token_libraries: frozenset[str] = frozenset()
 
 
 @dataclass

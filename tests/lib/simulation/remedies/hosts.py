@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from pathlib import Path
 
@@ -24,9 +25,12 @@ from simulation.runner import Simulation
 _PATIENCE = 6
 
 
-def find_item(simulation: Simulation, path: str) -> tuple[Host, str] | None:
-    """Return the host and name of the item that declares the key at this path, its successor or a predecessor."""
-    for host in simulation.world.hosts:
+def find_item(simulation: Simulation, path: str, host_name: str = "") -> tuple[Host, str] | None:
+    """Return the host and name of the item that declares the key at this path, its successor or a predecessor.
+
+    Of the hosts that share a key, the one of this name is preferred.
+    """
+    for host in sorted(simulation.world.hosts, key=lambda host: host.name != host_name):
         for name, item in host.items.items():
             if locations.belongs_to(path, item):
                 return host, name
@@ -55,7 +59,7 @@ def _may_destroy(simulation: Simulation, key: Key | None) -> bool:
 @action
 def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Set an option in an item of ``keyops_keys``, unless that accepts a loss that can be avoided."""
-    found = find_item(simulation, remedy["key"])
+    found = find_item(simulation, remedy["key"], remedy["from"])
     if found is None:
         return
     option = remedy["option"]
@@ -65,7 +69,19 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if accepts_loss and not _may_destroy(simulation, simulation.state.find_key(remedy["key"])):
         return
     host, name = found
-    host.items[name][option] = yaml.safe_load(remedy["value"])
+    for sharer in simulation.world.list_sharers(host, name):
+        if option == "key":
+            _adopt_uri(sharer, name, remedy["value"])
+        else:
+            sharer.items[name][option] = yaml.safe_load(remedy["value"])
+
+
+def _adopt_uri(host: Host, name: str, uri: str) -> None:
+    """Take ``id=`` out of a key's URI, which is the only change of ``key`` that a remedy asks for."""
+    require(not re.search("[:;]id=", uri), "7: harmful remedy", f"{uri} still has an ID")
+    require(locations.get_name(uri) == locations.get_name(host.locate(name)), "7: harmful remedy", f"{uri} is not {name}")
+    host.spelling.object_ids.pop(name, None)
+    host.write_uris()
 
 
 @action
@@ -73,7 +89,7 @@ def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Delete an item of ``keyops_keys``. That would silence any failure, so it is the last resort."""
     requests = simulation.notes.setdefault("requests to remove an item", [])
     requests.append(remedy["key"])
-    found = find_item(simulation, remedy["key"])
+    found = find_item(simulation, remedy["key"], remedy.get("host", remedy["from"]))
     if found and requests.count(remedy["key"]) >= _PATIENCE:
         host, name = found
         del host.items[name]
@@ -184,9 +200,8 @@ def delete_copy(simulation: Simulation, location: str) -> None:
     if not locations.is_on_token(location):
         Path(location).unlink(missing_ok=True)
         return
-    for copy in simulation.state.copies:
-        if copy.path == location:
-            copy.host.delete_key(location)
+    for copy in simulation.state.list_copies(location):
+        copy.host.delete_key(location)
 
 
 @action
@@ -211,7 +226,7 @@ def update_chain(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 def certify(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Have the CA answer a CSR by hand, and install the certificate. With only ``key``, its item has both paths."""
     if "request" not in remedy:
-        host, name = find_item(simulation, remedy["key"])
+        host, name = find_item(simulation, remedy["key"], remedy["from"])
         item = host.items[name]
         remedy = {"request": item["request"]["path"], "certificate": item["certificate"]}
     request = Path(remedy["request"])

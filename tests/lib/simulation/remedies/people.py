@@ -103,7 +103,7 @@ def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Run ``archive`` while a key's item is present. A key gets its own item unless another one leads to it."""
     if not hosts.is_beside_declared_key(simulation, remedy["key"]):
         add_item(simulation, remedy, failed)
-    found = hosts.find_item(simulation, remedy["key"])
+    found = hosts.find_item(simulation, remedy["key"], remedy["from"])
     if found is None:
         return
     host, name = found

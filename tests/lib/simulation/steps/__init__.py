@@ -21,7 +21,9 @@ from simulation.steps import (
     repairs,
     retention,
     routine,
+    shared_hsm,
     sharing,
+    token_options,
     tokens,
 )
 from simulation.steps.registry import STEPS
@@ -42,6 +44,8 @@ __all__ = [
     "repairs",
     "retention",
     "routine",
+    "shared_hsm",
     "sharing",
+    "token_options",
     "tokens",
 ]

@@ -153,6 +153,7 @@ def restore_vault(simulation: Simulation, backup: VaultCopy) -> None:
     newer.append(VaultCopy(path, ledger.told))
 
     copy_vault(backup.path, simulation.world.vault_path)
+    ledger.was_vault_restored = True
     ledger.forgotten_holds.update(ledger.told.holds)
     ledger.told = copy.deepcopy(backup.told)
     ledger.forget_lost_revocations()

@@ -54,7 +54,7 @@ def add_key(simulation: Simulation, choices: Choices) -> None:
 
 @step("inventory", weight=3)
 def edit_key(simulation: Simulation, choices: Choices) -> None:
-    """Set an option of a key, or add a name to its certificate."""
+    """Set an option of a key, or add a name to its certificate. A key on a shared token has common options."""
     host, name = choose_item(simulation, choices)
     edit = choices.one("set", [*_EDITS, "names"])
     if name == "sops" and edit in _ALGORITHM_EDITS:
@@ -62,12 +62,16 @@ def edit_key(simulation: Simulation, choices: Choices) -> None:
     provision = choose_provision(host, choices)
     item = host.items[name]
     if edit != "names":
-        item.update(_EDITS[edit])
-        if edit in _ALGORITHM_EDITS:
-            hosts.set_algorithm(item, host.is_post_quantum, is_strong=True)
+        for sharer in [host] if edit == "absent" else simulation.world.list_sharers(host, name):
+            sharer.items[name].update(_EDITS[edit])
+            if edit in _ALGORITHM_EDITS:
+                hosts.set_algorithm(sharer.items[name], sharer.is_post_quantum, is_strong=True)
     elif "request" in item:
         names = item["request"].setdefault("subject_alt_name", [f"DNS:{name}.example.com"])
         names.append(f"DNS:{name}{len(names)}.example.com")
+        if hosts.is_for_decryption(item):  # its one CSR is for all
+            for sharer in simulation.world.list_sharers(host, name)[1:]:
+                sharer.items[name]["request"]["subject_alt_name"] = list(names)
     if provision:
         simulation.run(*provision)
 
