@@ -9,3 +9,4 @@ bugfixes:
   - "provision, rotate, recover - a certificate that is on a token is kept current, and is removed with its key."
   - csr - a decryption key that has moved from a file into a token keeps its CSR.
   - key_archive - the remedy for a key that cannot leave its token no longer names the playbook ``agents`` for a new recovery group.
+  - rotate - the refusal of a key that was recovered without ``extractable`` has the remedy ``recover_extractable``.

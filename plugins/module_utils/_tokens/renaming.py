@@ -60,11 +60,7 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     """
     if not can_copy or private.attributes.get("modifiable") or private.attributes.get("extractable"):
         return None
-    return (
-        f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled. If it is archived, "
-        "remove it with private_key, which refuses if this is its only usable copy, and recover it with extractable: "
-        "true; otherwise generate a key with another label"
-    )
+    return f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled"
 
 
 def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import predecessors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
@@ -128,8 +129,10 @@ class TokenRotation(RotatingStore):
         """Return why the successor or the key in use cannot leave its label, or None."""
         private = self._get_pair(rotation, successor.location, successor.facts.key_id).private
         problem = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
-        if problem or rotation.current is None:
-            return problem
+        if problem:
+            return f"{problem}. {_offer_recovery(successor)}"
+        if rotation.current is None:
+            return None
         return self._find_label_obstacle(rotation, rotation.current)
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
@@ -187,8 +190,10 @@ class TokenRotation(RotatingStore):
         """Return why the key in use can be neither relabelled nor destroyed at the switch, or None."""
         private = self._get_pair(rotation, current.location, current.facts.key_id).private
         obstacle = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
-        if obstacle is None or not _only_signs(private):
-            return obstacle
+        if obstacle is None:
+            return None
+        if not _only_signs(private):
+            return f"{obstacle}. {_offer_recovery(current)}"
 
         removal = self._inspect_replaced(rotation.item, private)
         if not removal.needs_archive:
@@ -245,6 +250,17 @@ class TokenRotation(RotatingStore):
             permit = key_removal.authorize(self._inspect_replaced(rotation.item, pair.private), confirmed={})
             key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
         token.read_objects(in_full=True)
+
+
+def _offer_recovery(key: StoredKey) -> str:
+    """Return the remedy for a key that cannot leave its label."""
+    key_id = key.facts.key_id
+    text = f"remove the key {key_id[:16]} with state: absent, and recover it with extractable: true"
+    recover = offer(text, "recover_extractable", key=key.location, key_id=key_id)
+    return (
+        f"If it is archived, {recover}; the removal is refused if this is its only usable copy. Otherwise generate a "
+        "key with another label"
+    )
 
 
 def _describe(item: KeyItem, private: TokenObject) -> StoredKey:
