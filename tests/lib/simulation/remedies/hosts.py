@@ -79,7 +79,9 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 def _adopt_uri(host: Host, name: str, uri: str) -> None:
     """Take ``id=`` out of a key's URI, which is the only change of ``key`` that a remedy asks for."""
     require(not re.search("[:;]id=", uri), "7: harmful remedy", f"{uri} still has an ID")
-    require(locations.get_name(uri) == locations.get_name(host.locate(name)), "7: harmful remedy", f"{uri} is not {name}")
+    require(
+        locations.get_name(uri) == locations.get_name(host.locate(name)), "7: harmful remedy", f"{uri} is not {name}"
+    )
     host.spelling.object_ids.pop(name, None)
     host.write_uris()
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 
+from simulation.hosts import Host
 from simulation.player.runs import Run
-from simulation.remedies import incidents, people
+from simulation.remedies import hosts, incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, keys, retention
+from simulation.token_reader import TokenObject
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
 _SINGLE_RUNS = ("archive", "merge", "rotate")
@@ -102,6 +104,28 @@ def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
             _request_and_recover(simulation, variables)
         people.declare_copy(simulation, key)
     run(simulation, {"playbook": "archive"}, failed)
+
+
+@action
+def recover_extractable(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Remove a key from its token, and recover it there with ``extractable``, unless that is done or impossible."""
+    host, name = hosts.find_item(simulation, remedy["key"], remedy["from"])
+    is_done = any(found.key_id == remedy["key_id"] and "extractable" in found.flags for found in _list_keys(host))
+    if is_done or not hosts.can_recover(simulation, remedy["key_id"]):
+        return
+
+    sharers = simulation.world.list_sharers(host, name)
+    for sharer in sharers:
+        sharer.items[name].update(state="absent", extractable=True)
+    run_and_follow(simulation, Run("provision", limit=host.name if len(sharers) == 1 else None))
+    for sharer in sharers:
+        sharer.items.get(name, {}).pop("state", None)
+    if not host.has_key(remedy["key"]):
+        keys.recover_into_token(simulation, host, simulation.ledger.keys[remedy["key_id"]])
+
+
+def _list_keys(host: Host) -> list[TokenObject]:
+    return [found for found in host.token.read_objects() if found.private_key]
 
 
 def _request_and_recover(simulation: Simulation, variables: dict) -> None:

@@ -18,7 +18,7 @@ from key_files import converted_keys
 
 from simulation import locations, pki, services
 from simulation.choices import Choices, NotApplicable
-from simulation.hosts import Host
+from simulation.hosts import TOKEN_DECRYPTION_KEY, Host
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
@@ -262,3 +262,19 @@ def restore_lost_keys(simulation: Simulation, host: Host, manner: Manner) -> Non
     simulation.run(run)
     agents.exchange_letters(simulation, rounds=1)
     simulation.run(run, manner)
+
+
+def recover_into_token(simulation: Simulation, host: Host, key: Key) -> bool:
+    """Request a key for the label of the token's decryption key, and return whether it has arrived there."""
+    item = host.items[TOKEN_DECRYPTION_KEY]
+    variables = {
+        "keyops_host": host.name,
+        "keyops_key_owner": simulation.state.vault.records[key.key_id][-1]["key_owner"],
+        "keyops_reason": f"it belongs in an HSM since {simulation.world.clock.now()}",
+    }
+    destination = {"key_id": key.key_id, **{name: item[name] for name in ("key", "pin") if name in item}}
+    if simulation.run(Run("request", {**variables, "keyops_request_keys": [destination]})).succeeded:
+        variables["keyops_request_id"] = simulation.read_last_id("request_id")
+        agents.exchange_letters(simulation, rounds=1)
+        simulation.run(Run("recover", variables))
+    return simulation.state.find_key(item["key"]) is key

@@ -13,10 +13,9 @@ from hsm.tokens import SOFTHSM
 
 from simulation.choices import Choices
 from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_DECRYPTION_KEY, Host
-from simulation.ledger import Key
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.steps import agents, inventory, tokens
+from simulation.steps import inventory, keys, tokens
 from simulation.steps.registry import step
 
 
@@ -58,12 +57,12 @@ def _install_other_library(host: Host) -> str:
 def add_id_to_uri(simulation: Simulation, choices: Choices) -> None:
     """Replace a key's URI with one that also has ``id=``, as most tools print it."""
     host = tokens.choose_host(simulation, choices)
-    keys = tokens.list_token_keys(simulation, host)
-    name = choices.one("item", list(keys))
+    present = tokens.list_token_keys(simulation, host)
+    name = choices.one("item", list(present))
     provision = inventory.choose_provision(host, choices)
 
     objects = [found for found in host.token.read_objects() if found.private_key and found.label == name]
-    object_id = next(found.object_id for found in objects if found.key_id == keys[name].key_id)
+    object_id = next(found.object_id for found in objects if found.key_id == present[name].key_id)
     for sharer in simulation.world.list_sharers(host, name):
         sharer.spelling.object_ids[name] = object_id
         sharer.write_uris()
@@ -109,7 +108,7 @@ def move_key_to_token(simulation: Simulation, choices: Choices) -> None:
     simulation.world.office.add_wrapping_keys()
     item = host.add_item(TOKEN_DECRYPTION_KEY)
     item.update(algorithm=former["algorithm"], request={**former["request"], "path": item["request"]["path"]})
-    if not _recover_into_token(simulation, host, simulation.state.find_key(former["key"])):
+    if not keys.recover_into_token(simulation, host, simulation.state.find_key(former["key"])):
         del host.items[TOKEN_DECRYPTION_KEY]
         return
 
@@ -133,19 +132,3 @@ def _can_move_mail_key(simulation: Simulation, host: Host) -> bool:
         return False  # its successor or predecessors would stay behind without an item
     key = simulation.state.find_key(host.items["mail"]["key"])
     return simulation.state.vault.is_archived(key.key_id) and Path(host.items["mail"]["request"]["path"]).exists()
-
-
-def _recover_into_token(simulation: Simulation, host: Host, key: Key) -> bool:
-    """Request a key for the label of the token's decryption key, and return whether it has arrived there."""
-    item = host.items[TOKEN_DECRYPTION_KEY]
-    variables = {
-        "keyops_host": host.name,
-        "keyops_key_owner": simulation.state.vault.records[key.key_id][-1]["key_owner"],
-        "keyops_reason": f"the move into an HSM at {simulation.world.clock.now()}",
-    }
-    destination = {"key_id": key.key_id, **{name: item[name] for name in ("key", "pin") if name in item}}
-    if simulation.run(Run("request", {**variables, "keyops_request_keys": [destination]})).succeeded:
-        variables["keyops_request_id"] = simulation.read_last_id("request_id")
-        agents.exchange_letters(simulation, rounds=1)
-        simulation.run(Run("recover", variables))
-    return simulation.state.find_key(item["key"]) is key
