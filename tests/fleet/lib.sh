@@ -8,6 +8,8 @@ name="${KEYOPS_FLEET:-}"
 fleet="$checkout/.build/fleet${name:+-$name}"
 tree="$checkout/.build/fleet/tree"
 hosts="$fleet/hosts"
+# If this directory exists when a host starts, the host has it as /mnt/shared.
+shared="$fleet/shared"
 
 # Two fleets never share a bridge, a namespace or a subnet: all three follow from the fleet's path.
 digest="$(printf '%s' "$fleet" | sha256sum)"
