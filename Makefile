@@ -307,9 +307,9 @@ leak-hunt: setup ## Search everything that a full key lifecycle leaves behind fo
 	@$(run) tests/tools/stage leak-hunt pytest $(slowest) tests/integration/leaks/test_leak_hunt.py
 
 .PHONY: molecule-hsm
-molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts (root)
-	$(step) "molecule: hsm (two SSH hosts, SoftHSM2)"
-	@$(run) $(needs) $@ $(fleet) softhsm2 opensc -- \
+molecule-hsm: setup ## Run the roles with keys on SoftHSM2 tokens of two SSH hosts, for nginx and Java (root)
+	$(step) "molecule: hsm (two SSH hosts, SoftHSM2, nginx, Java)"
+	@$(run) $(needs) $@ $(fleet) softhsm2 opensc openjdk-17-jre-headless -- \
 		tests/tools/stage molecule-hsm $(warm) molecule test --scenario-name hsm
 
 .PHONY: molecule-estate

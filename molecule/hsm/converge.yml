@@ -13,6 +13,8 @@
 
 - name: Make tokens, provision and archive
   ansible.builtin.import_playbook: keyops.lifecycle.provision
+  vars:
+    keyops_hosts: servers
 
 - name: Compare what the run said with what it did
   hosts: servers

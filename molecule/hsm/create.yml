@@ -3,6 +3,12 @@
   hosts: localhost
   gather_facts: false
   tasks:
+    - name: Create the directory that the hosts share
+      ansible.builtin.file:
+        path: "{{ shared_tokens }}"
+        state: directory
+        mode: "0700"
+
     - name: Start two SSH hosts
       ansible.builtin.command:
         argv:
@@ -10,12 +16,12 @@
           - "2"
       changed_when: true
 
-    - name: Make the folders of the vault and the agents
+    - name: Make the folders of the vault, the cluster and the agents
       ansible.builtin.file:
         path: "{{ item }}"
         state: directory
         mode: "0700"
-      loop: "{{ ['vault', 'agents/agent1', 'agents/agent2', 'agents/agent3'] | map('regex_replace', '^', scenario_folder ~ '/') }}"
+      loop: "{{ ['vault', 'cluster', 'agents/agent1', 'agents/agent2', 'agents/agent3'] | map('regex_replace', '^', scenario_folder ~ '/') }}"
 
     # The hosts reach no package index; this machine's pip does.
     - name: Fetch python-pkcs11 for the hosts' Python

@@ -16,6 +16,7 @@
       loop:
         - agents
         - ca
+        - cluster
         - messages
         - secrets
         - tmp

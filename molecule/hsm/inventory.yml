@@ -5,6 +5,8 @@ all:
     scenario_folder: "{{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY') }}"
     project_folder: "{{ lookup('ansible.builtin.env', 'MOLECULE_PROJECT_DIRECTORY') }}"
     shared_folder: "{{ project_folder }}/molecule/shared"
+    # The hosts have this directory as /mnt/shared.
+    shared_tokens: "{{ project_folder }}/.build/fleet-hsm/shared"
     sqlite_vault:
       backend: sqlite
       path: "{{ scenario_folder }}/vault/vault.db"
@@ -19,6 +21,13 @@ all:
     story:
       hosts:
         host1:
+    # The same two machines under other names, with other keys and state directories.
+    cluster:
+      hosts:
+        web1:
+          machine: host1
+        web2:
+          machine: host2
     controller:
       vars:
         ansible_connection: local
