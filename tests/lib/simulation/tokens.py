@@ -20,6 +20,7 @@ from hsm.tokens import SOFTHSM
 from pkcs11 import Attribute
 
 from simulation import token_reader
+from simulation.spellings import Spelling
 from simulation.token_reader import PIN, TokenObject
 
 SO_PIN = "officer-pin-of-the-token"
@@ -92,6 +93,10 @@ class Token:
         self._configuration.write_text(
             f"directories.tokendir = {store}\nobjectstore.backend = file\nlog.level = ERROR\n"
         )
+
+    def locate(self, label: str = "") -> str:
+        """Return the URI of the object with this label, or else of the token, in the usual spelling."""
+        return Spelling().build_uri(self.label, label)
 
     def read_objects(self) -> list[TokenObject]:
         """Return the token's objects, even while it is detached."""

@@ -14,7 +14,6 @@ from simulation.hosts import TOKEN_KEYS, Host
 from simulation.people import Office
 from simulation.player.runs import Site
 from simulation.policy import Policy
-from simulation.spellings import Spelling
 from simulation.tokens import Token
 
 _CA_HOST = "ca1"
@@ -112,7 +111,7 @@ class World:
         unreachable = {host.name for host in self.hosts if not host.is_reachable}
         authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
         if self.ca_token:
-            authority.update(key=Spelling().build_uri(self.ca_token.label, "ca"), key_pin=token_reader.PIN)
+            authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)
         if not self.is_ca_on_controller:
             authority["host"] = _CA_HOST
             hosts[_CA_HOST] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
