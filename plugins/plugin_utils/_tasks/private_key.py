@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -302,6 +303,30 @@ def _find_keys_to_leave(
             raise obstacle.stale
         if location not in absent:
             raise obstacle.explain_refusal()
+    if not retiring:  # a retirement refuses a vault that does not know its host
+        unguarded = {location: on_tokens[location] for location in absent.intersection(on_tokens) - obstacles.keys()}
+        obstacles.update(_find_declared_sharers(task, unguarded))
+    return obstacles
+
+
+def _find_declared_sharers(
+    task: ControllerTask[protocol.Options], keys: Mapping[str, str]
+) -> dict[str, token_removal.Obstacle]:
+    """Return, by location, an obstacle for each of these keys that another host in service declares as shared.
+
+    A mistyped vault knows no users. Only the host that seems to be a key's last user reads the others' variables.
+    """
+    obstacles = {}
+    for item in task.params["keys"]:
+        shared_key = shared_hsms.read_item(item)
+        key_id = keys.get(item["key"])
+        if task.vault is None or shared_key is None or key_id is None or bans.find(task.vault, [key_id]):
+            continue
+        sharers = [host for host in task.hosts if host != task.host and shared_key in task.read_shared_keys(host)]
+        states = host_states.read_all(task.vault, sharers)
+        in_service = sorted(host for host in sharers if not states[host].is_out_of_service)
+        if in_service:
+            obstacles[item["key"]] = token_removal.Obstacle(item["key"], key_id, tuple(in_service))
     return obstacles
 
 

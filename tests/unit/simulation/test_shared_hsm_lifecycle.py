@@ -15,7 +15,7 @@ import pytest
 from cryptography import x509
 from simulation import pki
 from simulation.faults import Fault
-from simulation.hosts import TOKEN_DECRYPTION_KEY, TOKEN_KEYS, TOKEN_TLS_KEY
+from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
 
 pytestmark = pytest.mark.needs("softhsm2")
-BOTH_KEYS = pytest.mark.parametrize("name", TOKEN_KEYS)
+BOTH_KEYS = pytest.mark.parametrize("name", SERVED_TOKEN_KEYS)
 
 
 class Cluster:
@@ -218,6 +218,17 @@ def test_only_the_last_user_destroys_the_key(simulation, name, how):
         else:
             cluster.run("retire_host", keyops_host=host.name, keyops_reason="old")
     assert cluster.hosts[0].token.read_objects() == []
+
+
+@pytest.mark.system
+def test_a_mistyped_vault_does_not_make_a_host_the_last_user(simulation):
+    cluster, key_id = start(simulation, TOKEN_TLS_KEY)
+    cluster.hosts[0].items[cluster.name]["state"] = "absent"
+
+    outcome = cluster.run("provision", "host1", keyops_vault={"path": str(simulation.world.mistyped_vault_path)})
+
+    assert cluster.read_keys() == {cluster.name: key_id}
+    assert "also in use on host2" in outcome.screen
 
 
 @pytest.mark.full(except_first=1)
