@@ -10,3 +10,4 @@ bugfixes:
   - csr - a decryption key that has moved from a file into a token keeps its CSR.
   - key_archive - the remedy for a key that cannot leave its token no longer names the playbook ``agents`` for a new recovery group.
   - rotate - the refusal of a key that was recovered without ``extractable`` has the remedy ``recover_extractable``.
+  - restore_host - the open request of an interrupted recovery no longer makes the playbook fail after its key has been rotated.

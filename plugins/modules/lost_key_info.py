@@ -237,7 +237,8 @@ lost:
 open_request_ids:
   description: >-
     For each owner in RV(lost), the last of RV(open_requests) that covers all their lost keys and only keys of
-    RV(results). A request that the vault lacks or refuses does not count.
+    RV(results). A request does not count if the vault lacks or refuses it, or if another key now belongs at one of
+    its destinations.
   returned: success
   type: list
   elements: str

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.lost_key_info import (
@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.lost_ke
     PendingRequest,
     Row,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -46,10 +47,9 @@ def plan(vault: Vault, lost: Sequence[LostRow], rows: Sequence[Row], requests: S
     if not lost:
         lost_ids_by_owner[None] = set()  # a killed run may have restored all keys, and left its request open
 
-    own_ids = {row["key_id"] for row in rows}
     request_id_by_owner = {}
     for owner, lost_ids in lost_ids_by_owner.items():
-        request_id_by_owner[owner] = _find_open_request(vault, requests, own_ids, lost_ids)
+        request_id_by_owner[owner] = _find_open_request(vault, requests, rows, lost_ids)
 
     assigned: list[LostRow] = [{**row, "request_id": request_id_by_owner[row["request_owner"]]} for row in lost]
     request_ids = [request_id for request_id in dict.fromkeys(request_id_by_owner.values()) if request_id]
@@ -57,14 +57,30 @@ def plan(vault: Vault, lost: Sequence[LostRow], rows: Sequence[Row], requests: S
 
 
 def _find_open_request(
-    vault: Vault, requests: Sequence[PendingRequest], own_ids: set[str | None], lost_ids: set[str | None]
+    vault: Vault, requests: Sequence[PendingRequest], rows: Sequence[Row], lost_ids: set[str | None]
 ) -> str | None:
     """Return the ID of the last usable request that covers these lost keys, and only keys of the host.
 
     It may include a key that is present, because a killed run may have restored that without recording it.
     """
+    own_ids = {row["key_id"] for row in rows}
     for request in reversed(requests):
         fits = own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"])
-        if fits and stored_requests.can_continue(vault, request["request_id"]):
+        if not fits or not stored_requests.can_continue(vault, request["request_id"]):
+            continue
+        if not _is_outdated(stored_requests.read_destinations(vault, request["request_id"]), rows):
             return request["request_id"]
     return None
+
+
+def _is_outdated(destinations: Mapping[str, str], rows: Sequence[Row]) -> bool:
+    """Return whether a request has a destination that now belongs to another key, as after a rotation."""
+    key_ids_by_location: dict[str, set[str]] = {}
+    for row in rows:
+        if row["key_id"]:
+            key_ids_by_location.setdefault(KeyLocation.parse(row["key"]).identity, set()).add(row["key_id"])
+    for key_id, destination in destinations.items():
+        expected = key_ids_by_location.get(KeyLocation.parse(destination).identity)
+        if expected and key_id not in expected:
+            return True
+    return False

@@ -56,6 +56,17 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
 
 
+def read_destinations(vault: Vault, request_id: str) -> dict[str, str]:
+    """Return the destinations in an unverified recovery request by key ID; none if the credential may not read it."""
+    try:
+        envelope = read(vault, request_id)
+    except VaultForbidden:
+        return {}
+    with _add_request_id_to_errors(request_id):
+        request = RecoveryRequest.read_unverified(envelope)
+    return {key_id: request.get_destination(key_id) for key_id in request.key_ids}
+
+
 def can_continue(vault: Vault, request_id: str) -> bool:
     """Return whether a request that is open on a host can still lead to a recovery.
 
