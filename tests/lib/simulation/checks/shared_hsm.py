@@ -36,7 +36,7 @@ def _read_key_id(state: State, path: str | None) -> str | None:
 
 def check_no_sharer_loses_its_key(step: Transition) -> Iterator[str]:
     """Require that a key stays on the token while a sharer's service presents it, and that its label has a key."""
-    if step.run.playbook == "compromise" or step.is_mistyped:
+    if step.run.playbook == "compromise":
         return
     for host, name, _key_id in _list_known_sharers(step):
         subject = f"{name} on {host.name}"
