@@ -173,7 +173,8 @@ def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[s
             return False
         unready = [state.host]  # it got ready too late, so the others may already have stopped
 
-    message = _explain_waiting(key, absent, unready)
+    has_switched = not state.check_mode and state.progress.shared[key.key] == key.row["key_id"]
+    message = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
     progress = state.progress.of(key.key)
     progress.awaited = sorted([*absent, *unready])
     if key.plan.is_urgent or any(reason.is_overdue for reason in key.plan.reasons):
@@ -193,6 +194,15 @@ def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
     if progress["shared_pass"] == JOINING_PASS:
         return bool(progress["needs_pass"])
     return bool(progress["shared_pass"] == SWITCHING_PASS)
+
+
+def _explain_second_switch(key: PlannedKey) -> str:
+    """Return why a key that was due as soon as this run had activated it stays in use, with the remedy."""
+    remedy = offer("Repeat this run to activate its successor", "repeat")
+    return (
+        f"{escape_controls(key.key)} now has the key that an earlier run prepared. That is due too, but a run switches "
+        f"a shared key only once. {remedy}"
+    )
 
 
 def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[str]) -> str:

@@ -220,6 +220,22 @@ def test_only_the_last_user_destroys_the_key(simulation, name, how):
     assert cluster.hosts[0].token.read_objects() == []
 
 
+@pytest.mark.full
+def test_a_second_switch_is_left_to_the_next_run(simulation):
+    cluster, key_id = start(simulation, TOKEN_TLS_KEY)
+    cluster.run("rotate", "host2", keyops_rotate_key_ids=[key_id])
+    simulation.world.clock.advance(minutes=5)
+    before = f"{simulation.world.clock.now():%Y-%m-%dT%H:%M:%SZ}"
+
+    outcome = cluster.run("rotate", keyops_rotate_before=before)
+    successor_id = cluster.read_keys()[f"{cluster.name}.next"]
+    cluster.run("rotate", keyops_rotate_before=before)
+
+    assert outcome.screen.count("switches a shared key only once") >= 2
+    assert "not ready" not in outcome.screen
+    assert cluster.read_keys() == {cluster.name: successor_id}
+
+
 @pytest.mark.system
 def test_a_mistyped_vault_does_not_make_a_host_the_last_user(simulation):
     cluster, key_id = start(simulation, TOKEN_TLS_KEY)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from simulation.checks.tokens import SWITCHED_ONCE
 from simulation.checks.transition import Transition, require
 
 #: These report what is left instead of failing in check mode, because the steps before have not happened.
@@ -67,6 +68,8 @@ def is_repeatable(step: Transition) -> bool:
     that has renewed the certificate of a shared token key: if that key is still due, the next one refuses it.
     """
     if step.run.playbook == "rotate" and _SHARED_TOKEN_KEY.search(step.outcome.screen):
+        return False
+    if SWITCHED_ONCE in step.outcome.screen:  # it asks for the next run
         return False
     new_objects = step.after.vault.objects.keys() - step.before.vault.objects.keys()
     has_asked = any(name.startswith(("decisions/", "requests/")) for name in new_objects)

@@ -19,6 +19,8 @@ from simulation.hosts import TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_KEYS, Hos
 from simulation.ledger import State
 from simulation.token_reader import TokenObject
 
+#: The warning for a shared key whose new successor is left to the next run (docs/reference/rotation.md).
+SWITCHED_ONCE = "a run switches a shared key only once"
 _OPERATIONS = frozenset({"sign", "sign_recover", "decrypt", "unwrap", "derive"})
 
 
@@ -138,6 +140,8 @@ def _require_clean_switch(step: Transition, host: Host, name: str) -> None:
     keys = [found for found in list_objects(step.after, host, name) if found.private_key]
     detail = f"{host.name} has {[key.label for key in keys]}"
     require(len({key.key_id for key in keys}) == len(keys), "token: duplicate", detail)
+    if host.token.is_shared and SWITCHED_ONCE in step.outcome.screen:
+        keys = [key for key in keys if key.label != f"{name}.next"]
     require(name == TOKEN_DECRYPTION_KEY or len(keys) == 1, "token: old signing key", detail)
 
 
