@@ -287,6 +287,11 @@ def token_keys(host_digest: str, number: int) -> str:
     return f"signing/token/{host_digest[:32]}{number:012d}"
 
 
+def shared_key_hosts(digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of the hosts that have had a key on a shared HSM."""
+    return f"signing/shared/{digest[:32]}{number:012d}"
+
+
 def fresh_successor(key_id: str) -> str:
     """Return the vault path of the note that this successor was generated after its predecessor was banned."""
     return f"signing/fresh/{key_id}"

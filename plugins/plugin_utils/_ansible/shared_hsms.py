@@ -41,7 +41,7 @@ class SharedKey:
 
 
 #: Returns the shared keys that a host of the inventory declares as present.
-ReadSharedKeys = Callable[[str], Collection[object]]
+ReadSharedKeys = Callable[[str], Collection[SharedKey]]
 
 
 def read_item(item: object) -> SharedKey | None:

@@ -9,6 +9,7 @@ stays as it is if:
 
 1. The vault is known to be rolled back or migrated, and so may lack a user.
 2. Another host in service is known to have the key on any token (token_users.py).
+3. It is to be removed, and a former user in service still declares it with ``shared_hsm``.
 
 A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 """
@@ -27,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
@@ -99,13 +101,18 @@ class Obstacle:
 
 
 def find_obstacles(
-    vault: Vault | None, leaving: Collection[str], inventory_hosts: Collection[str], keys: Mapping[str, str]
+    vault: Vault | None,
+    leaving: Collection[str],
+    inventory_hosts: Collection[str],
+    keys: Mapping[str, str],
+    read_shared_keys: ReadSharedKeys | None = None,
 ) -> dict[str, Obstacle]:
     """Return, by location, the obstacle for each of these keys that may be neither destroyed nor relabelled.
 
     Args:
         leaving: The hosts that give the keys up.
         keys: The key IDs by location. Successors, and keys that hosts cannot share, are ignored.
+        read_shared_keys: Given for a removal, to which the third rule applies.
     """
     shareable = {location: key_id for location, key_id in keys.items() if token_users.is_tracked(location)}
     if vault is None or not shareable:
@@ -125,6 +132,8 @@ def find_obstacles(
     obstacles = {}
     for location, key_id in guarded.items():
         others = users[key_id].difference(leaving)
+        if not others and read_shared_keys:  # 3
+            others = token_users.find_declaring(vault, key_id, location, read_shared_keys).difference(leaving)
         if others:
             unlisted = others.difference(inventory_hosts)
             obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))

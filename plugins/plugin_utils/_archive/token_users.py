@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_holders,
     location_notes,
@@ -99,6 +100,23 @@ def release_all(vault: Vault, host: str) -> None:
 def read_recorded(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
     """Return the journal of each host."""
     return {host: _parse_table(table) for host, table in _read_tables(vault, hosts).items()}
+
+
+def read_key_ids(vault: Vault, host: str, identity: str) -> list[str]:
+    """Return the ID of the key with this identity in a host's journal, and that of a key which is replacing it."""
+    key_ids = []
+    for location, members in _read_tables(vault, [host])[host].entries.items():
+        if KeyLocation.parse(location).identity == identity:
+            key_ids += [members.get("key_id"), members.get("next_key_id")]
+    return [key_id for key_id in key_ids if key_id and isinstance(key_id, str)]
+
+
+def find_declaring(vault: Vault, key_id: str, location: str, read_shared_keys: ReadSharedKeys) -> set[str]:
+    """Return the hosts in service that have ever recorded a key, and still declare its location as shared."""
+    identity = KeyLocation.parse(location).identity
+    states = host_states.read_all(vault, _read_users(vault, [key_id])[key_id])
+    in_service = [host for host, state in states.items() if not state.is_out_of_service]
+    return {host for host in in_service if any(key.identity == identity for key in read_shared_keys(host))}
 
 
 def _read_tables(vault: Vault, hosts: Iterable[str]) -> dict[str, journal.Table]:

@@ -160,7 +160,7 @@ def _plan_host(
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
-    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations)
+    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, task.read_shared_keys)
     selection.staying += [item.key.path for item in keys_to_remove if item.may_be_another_hosts(shared, proven)]
     keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}

@@ -6,7 +6,7 @@
 
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
-   The same applies to a CA's key on a token (unarchived_keys.py).
+   The same applies to a CA's key on a token (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
    destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
@@ -43,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    hsm_sharers,
     layered_archives,
     lost_keys,
     signing_register,
@@ -92,7 +93,12 @@ def run(
     former = unarchived_keys.find_former(task.vault, task.host, task.params["keys"], task.other_locations)
     former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
     ca_keys = unarchived_keys.select_ca_keys(task.params["keys"], former)
-    expected = replace(expected, in_task={**expected.in_task, **ca_keys})
+    shared_items = [item for item in task.params["keys"] if item["shared_hsm"] and item["state"] == "present"]
+    bound_items = [item for item in shared_items if item["lost"] != "replace"]
+    if_missing = _find_conflicts(task, bound_items, {item["key"]: None for item in bound_items})
+    if_missing = {location: conflict for location, conflict in if_missing.items() if location not in expected.in_task}
+    sharers_keys = {location: conflict.key_id for location, conflict in if_missing.items()}
+    expected = replace(expected, in_task={**expected.in_task, **ca_keys, **sharers_keys})
     waived = [item["key"] for item in task.params["keys"] if item["state"] == "absent" and item["destroy_unarchived"]]
     expected = _release_identities(task, waived, expected)
     with task.log.refusals_recorded("provision", []):
@@ -100,8 +106,15 @@ def run(
         reply, expected = _change_keys(task, expected, retiring)  # 2, 3
 
     result = add_warnings(reply.raw, unarchived_keys.warn_of_new_keys(reply.results, former))
+    held = _list_held_keys(task, reply.results) if task.vault is not None else {}
+    conflicts = _find_conflicts(task, bound_items, {location: key_id for location, key_id in held.items() if key_id})
+    conflicts.update({key: if_missing[key] for key in expected.find_lost(reply.results) if key in if_missing})
     if writes_vault:
-        token_users.record(task.vault, task.host, _list_held_keys(task, reply.results), declared)
+        accepted = {location: key_id for location, key_id in held.items() if location not in conflicts}
+        token_users.record(task.vault, task.host, accepted, declared)
+        for item in shared_items:
+            if accepted.get(item["key"]):
+                hsm_sharers.join(task, item)
     if task.vault is not None:
         _check_signing_keys(task, reply)  # 4
     if writes_vault:
@@ -115,10 +128,23 @@ def run(
         warnings = _check_bans_and_replacements(task, reply)  # 6
         result = add_warnings(result, warnings)
 
+    if conflicts:
+        message = " ".join(str(conflict.explain(held.get(location))) for location, conflict in conflicts.items())
+        with task.log.refusals_recorded("provision", sorted({conflict.key_id for conflict in conflicts.values()})):
+            raise HostFailed({**result, "failed": True, "msg": message, "error_class": "KeyLost"})
+
     lost = expected.find_lost(reply.results)
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result, ca_keys)
     return result
+
+
+def _find_conflicts(
+    task: ControllerTask[protocol.Options], items: Iterable[protocol.KeyItem], found: Mapping[str, str | None]
+) -> dict[str, hsm_sharers.Conflict]:
+    """Return, by location, the conflicts with the items' sharers if the host finds these keys. None is no key."""
+    conflicts = [hsm_sharers.find_conflict(task, item, found[item["key"]]) for item in items if item["key"] in found]
+    return {conflict.location: conflict for conflict in conflicts if conflict}
 
 
 def _list_held_keys(task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row]) -> dict[str, str]:
@@ -297,7 +323,9 @@ def _find_keys_to_leave(
         declared = [*(item["key"] for item in task.params["keys"]), *task.other_locations]
         token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
 
-    obstacles = token_removal.find_obstacles(task.vault, [task.host, *retiring], task.hosts, on_tokens)
+    obstacles = token_removal.find_obstacles(
+        task.vault, [task.host, *retiring], task.hosts, on_tokens, task.read_shared_keys
+    )
     for location, obstacle in obstacles.items():
         if obstacle.stale:
             raise obstacle.stale

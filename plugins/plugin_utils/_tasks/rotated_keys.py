@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     add_warnings,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import hsm_sharers, location_notes, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     declared_disks,
@@ -260,9 +260,20 @@ def _leave(state: RotationState, keys: Iterable[str]) -> None:
     state.expected = None
 
 
+def _stop_foreign_keys(task: _Task, state: RotationState) -> None:
+    """Stop each key on a shared HSM that is not the one which its other hosts have."""
+    for location in state.list_open(state.planned):
+        key = state.planned[location]
+        key_id = key.row["key_id"]
+        conflict = hsm_sharers.find_conflict(task, key.inspected.item, key_id) if key_id else None
+        if conflict:
+            state.progress.fail(location, conflict.explain(key_id))
+
+
 def _record_findings(task: _Task, state: RotationState) -> None:
     """Record how the run has found the keys, and stop those that are lost or violate the policy."""
     progress = state.progress
+    _stop_foreign_keys(task, state)
     keys = state.list_open(state.planned)
     planned = [state.planned[key] for key in keys]
     if not state.criteria.compromised:
@@ -271,6 +282,9 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         # The host uses the old key of a shared HSM until its services have the new one.
         settled = [key for key in planned if not (key.inspected.item["shared_hsm"] and key.row["state"] == "switched")]
         token_users.record(task.vault, task.host, {key.key: key.row["key_id"] for key in settled if key.row["key_id"]})
+        for settled_key in settled:
+            if settled_key.row["key_id"]:
+                hsm_sharers.join(task, settled_key.inspected.item)
     state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})

@@ -18,6 +18,7 @@ from simulation.faults import Fault
 from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.tokens import Token
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
@@ -362,6 +363,72 @@ def test_hosts_with_names_of_their_own_get_their_certificates(simulation, name):
     assert on_token.count(name) == 1
     cluster.run("provision")  # a host may add the certificate that another has put on the token to its archive
     assert not cluster.run("provision").changed
+
+
+def move_to_empty_token(host):
+    """Give a host another token with the same label, and return its former one."""
+    former = host.token
+    host.token = Token(host.directory.with_suffix(".other"), former.label)
+    return former
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("is_new", [False, True])
+def test_host_that_does_not_find_the_shared_key_generates_none(simulation, is_new):
+    cluster, key_id = start(simulation)
+    host = cluster.add_host() if is_new else cluster.hosts[1]
+    hsm = move_to_empty_token(host)
+
+    for check_mode in (True, False):
+        assert f"host1 has the key {key_id[:16]}" in cluster.play("provision", check_mode=check_mode).message
+    assert host.token.read_objects() == []
+
+    host.token = hsm
+    cluster.run("retire_host", keyops_host="host1", keyops_reason="old")
+    cluster.run("provision", host.name)
+    assert read_key_id(host.items[cluster.name]["certificate"]) == key_id
+
+
+@pytest.mark.system
+def test_host_with_another_key_is_refused(simulation):
+    cluster, key_id = start(simulation)
+    host = cluster.add_host()
+    move_to_empty_token(host)
+    host.items[cluster.name]["shared_hsm"] = "another"
+    cluster.run("provision")
+    host.items[cluster.name]["shared_hsm"] = "cluster"
+
+    for playbook in ("provision", "rotate"):
+        message = cluster.play(playbook, host.name).message
+        assert f"host1 has the key {key_id[:16]}" in message and "has another key" in message
+
+
+@pytest.mark.system
+def test_replaced_hsm_gets_one_new_key_on_request(simulation):
+    cluster, key_id = start(simulation)
+    cluster.hosts[0].token.replace()
+    assert "lost: replace" in cluster.play("provision").message
+    assert cluster.read_keys() == {}
+
+    cluster.set_options(lost="replace")
+    cluster.run("provision", "host1")
+    cluster.set_options(lost="fail")
+    cluster.provision()
+    cluster.assert_replaced(key_id)
+
+
+@pytest.mark.system
+def test_former_user_that_still_declares_the_key_keeps_it(simulation):
+    cluster, key_id = start(simulation)
+    move_to_empty_token(cluster.hosts[1])
+    cluster.set_options(lost="replace")
+    cluster.hosts[1].configure_services()
+    cluster.play("provision", "host2")
+    assert read_key_id(cluster.hosts[1].items[cluster.name]["certificate"]) != key_id
+
+    cluster.run("retire_host", keyops_host="host1", keyops_reason="old")
+    assert cluster.read_keys() == {cluster.name: key_id}
 
 
 def test_option_requires_a_vault(simulation):

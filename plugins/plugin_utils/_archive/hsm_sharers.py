@@ -1,0 +1,129 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Require that one ``shared_hsm`` name and key identity stand for one key.
+
+A journal lists the hosts that have had the key. Their own journals (token_users.py) say which key that is today, so a
+rotation, a recovery or a removal need not update the list.
+
+- A host that finds no key or another key there fails for it, and its journal stays as it is.
+- An unmounted store looks like a replaced HSM. So only ``lost: replace`` starts anew, and the other hosts then follow.
+- A banned key binds no host.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys, SharedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+
+class Asker(Protocol):
+    """The host whose keys are checked, and where its sharers are found."""
+
+    @property
+    def vault(self) -> Vault | None:
+        """The vault, if one is configured."""
+
+    @property
+    def host(self) -> str:
+        """The host's name."""
+
+    @property
+    def hosts(self) -> Collection[str]:
+        """All hosts of the inventory."""
+
+    @property
+    def read_shared_keys(self) -> ReadSharedKeys:
+        """Returns the shared keys that one of them declares."""
+
+
+@dataclass(frozen=True)
+class Conflict:
+    """The key ``key_id`` that the sharer ``host`` has, and that the task's host does not find at ``location``."""
+
+    location: str
+    hsm: str
+    host: str
+    key_id: str
+
+    def explain(self, found_id: str | None) -> KeyLost:
+        """Return the error for a host that finds the key ``found_id`` instead, or none."""
+        found = f"another key, {found_id[:16]}..." if found_id else "no such key, and none was generated"
+        attach = offer("Attach that HSM or mount its store on this host, and run this again", "correct")
+        start_anew = offer(
+            "set 'lost: replace' in the item, run provision on all its hosts, and remove the option again",
+            "set_option",
+            key=self.location,
+            option="lost",
+            value="replace",
+            key_id=self.key_id,
+        )
+        return KeyLost(
+            f"{escape_controls(self.location)}: {escape_controls(self.host)} has the key {self.key_id[:16]}... on the "
+            f"shared HSM {escape_controls(self.hsm)}, but this host's token has {found}. {attach}. If this host has "
+            "an HSM of its own, give it another shared_hsm. If the key is gone for all hosts, recover it if it is "
+            f"archived; otherwise {start_anew}."
+        )
+
+
+def find_conflict(asker: Asker, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:
+    """Return the conflict that arises if the host finds this key, or none, for an item. None means that it may."""
+    shared_key = shared_hsms.read_item(item)
+    vault = asker.vault
+    if vault is None or shared_key is None or (found_id and bans.find(vault, [found_id])):
+        return None
+    name = _name_journal(shared_key)
+    hosts = journal.read(vault, paths.shared_key_hosts, [name])[name].entries
+    if asker.host in hosts and found_id in token_users.read_key_ids(vault, asker.host, shared_key.identity):
+        return None
+
+    conflict = None
+    for host in sorted(hosts.keys() - {asker.host}):
+        key_ids = list(_iterate_binding_keys(asker, vault, host, shared_key))
+        if found_id in key_ids:
+            return None
+        if key_ids and conflict is None:
+            conflict = Conflict(item["key"], shared_key.hsm, host, key_ids[0])
+        if conflict and found_id is None:
+            break
+    return conflict
+
+
+def _iterate_binding_keys(asker: Asker, vault: Vault, host: str, shared_key: SharedKey) -> Iterator[str]:
+    """Yield the IDs of the keys that a host has as this shared key. One that the inventory lacks counts too."""
+    key_ids = token_users.read_key_ids(vault, host, shared_key.identity)
+    if not key_ids or host_states.read(vault, host).is_out_of_service:
+        return
+    if host in asker.hosts and shared_key not in asker.read_shared_keys(host):
+        return
+    banned = bans.find(vault, key_ids)
+    yield from (key_id for key_id in key_ids if key_id not in banned)
+
+
+def join(asker: Asker, item: Mapping[str, Any]) -> None:
+    """List the host for an item's key, if that is shared. The host's own journal must already have the key."""
+    shared_key = shared_hsms.read_item(item)
+    if shared_key is None or asker.vault is None or isinstance(asker.vault, EmptyVault):
+        return
+    entry = {asker.host: {"shares": True}}
+    name = _name_journal(shared_key)
+    journal.update(asker.vault, paths.shared_key_hosts, name, lambda table: {**table.entries, **entry})
+
+
+def _name_journal(shared_key: SharedKey) -> str:
+    return notes.hash_host(json.dumps([shared_key.hsm, shared_key.identity]))
