@@ -147,9 +147,11 @@ class OpenToken:
             others = [private for private in matches if private.object_id != object_id]
             matches = [private for private in matches if private.object_id == object_id]
             if uri.label and others and not matches:
+                remove = offer("remove id= from the URI", "correct")
                 raise KeyExists(
                     f"the label {uri.label!r} belongs to the key with the ID {others[0].object_id} on the token; "
-                    "give that id=, or another object="
+                    f"if that key has replaced this one, or the item has shared_hsm, {remove}. Otherwise give that "
+                    "id=, or another object="
                 )
 
         if not matches:

@@ -59,15 +59,15 @@ class Obstacle:
         unlisted = tuple(host for host in self.unlisted if host not in hosts)
         return replace(self, users=users, unlisted=unlisted) if users or self.stale else None
 
-    def explain_refusal(self) -> RotationRefused:
-        """Return the error for a task that would replace the key."""
+    def explain_refusal(self, detail: str = "") -> RotationRefused:
+        """Return the error for a task that would replace the key. ``detail`` follows the names of its users."""
         if self.stale:
             return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}. If these hosts use one HSM, give "
-            "all their items the same shared_hsm, and replace the key with the playbook rotate. Otherwise declare a "
-            "new key with another label on each host, set state: absent for this one wherever it is no longer needed, "
-            "and run provision"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. If these hosts use one "
+            "HSM, give all their items the same shared_hsm, and replace the key with the playbook rotate. Otherwise "
+            "declare a new key with another label on each host, set state: absent for this one wherever it is no "
+            "longer needed, and run provision"
             f"{self._offer_retirement()}"
         )
 

@@ -166,6 +166,11 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
     return users
 
 
+def select_ever_used(vault: Vault, host: str, key_ids: Iterable[str]) -> set[str]:
+    """Return those of the keys that a host has ever recorded, even if it has given them up."""
+    return {key_id for key_id, hosts in _read_users(vault, key_ids).items() if host in hosts}
+
+
 def can_be_shared(location: str) -> bool:
     """Return whether other hosts may use the very key at a location, as on a token."""
     return KeyLocation.parse(location).capabilities.can_be_shared_by_hosts

@@ -13,15 +13,16 @@ until it is retired, because it may have been renamed, or belong to another inve
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, shared_hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -41,6 +42,7 @@ class RetiringHost:
         present: The IDs of the keys that the retirement removes from the host.
         others: The other hosts of the inventory.
         leaving: The hosts that count as retired, although the vault may not record that yet.
+        on_shared_hsms: The keys that count as proven by any host that shares them (shared_hsm_keys.py).
     """
 
     name: str
@@ -48,6 +50,7 @@ class RetiringHost:
     present: Collection[str]
     others: Collection[str]
     leaving: Collection[str]
+    on_shared_hsms: Mapping[str, SharedKey] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -74,7 +77,8 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     A key stays in use if, for example, it was exported or other hosts have it. ``survey`` describes all archived keys.
     """
     certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
-    claimed = certified - set(host.proven)
+    own = {*host.proven, *host.on_shared_hsms}
+    claimed = certified - own
 
     # The host that proved possession of a shared key may have been retired first.
     provers = signing_register.read_hosts(vault, claimed)
@@ -82,7 +86,7 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     retired = {name for name, known in states.items() if known.state == host_states.RETIRED}
     retired.update(host.leaving)
     inherited = {key_id for key_id, prover in provers.items() if prover in retired}
-    key_ids = {*host.proven, *inherited}
+    key_ids = own | inherited
 
     replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
     used_on_host = set(host.present)
@@ -166,7 +170,10 @@ def _find_sharers(
 
     sharers: dict[str, set[str]] = {}
     for certificate in certificates:
-        if certificate.host in in_service and (certificate.key_id, certificate.host) not in replaced:
+        if certificate.host not in in_service or (certificate.key_id, certificate.host) in replaced:
+            continue
+        shared_key = host.on_shared_hsms.get(certificate.key_id)
+        if not (shared_key and shared_hsm_keys.has_given_up(vault, certificate.host, shared_key)):
             sharers.setdefault(certificate.key_id, set()).add(certificate.host)
     for host_name, expected_keys in location_notes.find_expected_by_host(vault, in_service).items():
         if host_name in in_service:

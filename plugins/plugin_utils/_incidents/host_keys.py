@@ -47,7 +47,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
         if any(record.host == host for record in assessed.key.revisions):
             proven.add(key_id)
 
-    proven |= signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), host)
+    proven |= signing_register.find_proven_by(vault, list_signing_keys(vault), host)
 
     request_paths = map(paths.recovery_request, _list_names(vault, paths.REQUESTS))
     for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
@@ -61,7 +61,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
 
 def list_key_hosts(vault: Vault, survey: Survey) -> set[str]:
     """Return the hosts that have archived a key or registered a signing key. ``survey`` describes all archived keys."""
-    hosts = signing_register.find_hosts_with_proof(vault, _list_names(vault, paths.SIGNING))
+    hosts = signing_register.find_hosts_with_proof(vault, list_signing_keys(vault))
     for assessed in survey.keys.values():
         hosts.update(record.host for record in assessed.key.revisions)
     return hosts
@@ -72,6 +72,11 @@ def list_locations(vault: Vault, survey: Survey, host: str, key_id: str) -> list
     if key_id in survey.keys:
         return [record.place for record in survey.keys[key_id].key.revisions if record.host == host]
     return [signing_register.find_location(vault, key_id)]
+
+
+def list_signing_keys(vault: Vault) -> list[str]:
+    """Return the IDs of all entries in the register of signing keys."""
+    return _list_names(vault, paths.SIGNING)
 
 
 def _list_names(vault: Vault, prefix: str) -> list[str]:

@@ -160,7 +160,8 @@ def plan_all(
         declared = switch_guard.select_sharers(key.inspected.item, obstacles[key.key].users, read_shared_keys)
         obstacle = switch_guard.narrow(obstacles[key.key], key.inspected.item, key.row, declared)
         if obstacle:
-            planned[index] = _plan(key.inspected, records, None, criteria, obstacle.explain_refusal())
+            names = switch_guard.describe_other_names(key.inspected.item, obstacle.users, read_shared_keys)
+            planned[index] = _plan(key.inspected, records, None, criteria, obstacle.explain_refusal(names))
 
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
     if vault is None or not candidates:

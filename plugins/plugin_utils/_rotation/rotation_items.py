@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
@@ -59,7 +60,9 @@ class RotationItems:
         self._warn = warn
         keys = cast("list[DeclaredKey]", params["keys"])
         if params["only"]:
-            keys = [item for item in keys if item.get("key") in params["only"]]
+            locations = [str(item.get("key")) for item in keys]
+            selected = {spellings.choose(text, locations) for text in params["only"]}
+            keys = [item for item in keys if item.get("key") in selected]
 
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")

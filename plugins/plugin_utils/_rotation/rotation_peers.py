@@ -12,6 +12,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
@@ -42,19 +43,19 @@ class Peers:
 
 
 def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:
-    """Raise OptionError if ``only`` has a path that no host of the play declares."""
-    missing = set(only).difference(declared)
+    """Raise OptionError if ``only`` has a location that no host of the play declares in any spelling."""
+    missing = {text for text in only if not spellings.choose(text, declared)}
     known = set(declared)
     if not missing:
         return
     for key in peers.list_keys():
         known.add(key)
-        missing.discard(key)
+        missing = {text for text in missing if not spellings.choose(text, [key])}
         if not missing:
             return
     raise OptionError(
-        f"keyops_rotate_only: keyops_keys has no key file {', '.join(list_unknown(only, known))}. Give the paths "
-        "exactly as in keyops_keys."
+        f"keyops_rotate_only: keyops_keys has no key file {', '.join(list_unknown(sorted(missing), known))}. Give the "
+        "paths exactly as in keyops_keys."
     )
 
 

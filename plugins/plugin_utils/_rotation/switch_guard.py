@@ -13,9 +13,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import Obstacle
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import Obstacle, format_hosts
 
 
 def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared_hsms.ReadSharedKeys) -> list[str]:
@@ -24,6 +26,21 @@ def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared
     if shared_key is None:
         return []
     return sorted(host for host in hosts if shared_key in read_shared_keys(host))
+
+
+def describe_other_names(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared_hsms.ReadSharedKeys) -> str:
+    """Return a parenthesis with the values of ``shared_hsm`` if these hosts give the item's key others; else ""."""
+    identity = KeyLocation.parse(item["key"]).identity
+    hosts_by_name: dict[str, list[str]] = {}
+    for host in hosts:
+        for key in read_shared_keys(host):
+            if isinstance(key, shared_hsms.SharedKey) and key.identity == identity:
+                hosts_by_name.setdefault(key.hsm, []).append(host)
+    if not hosts_by_name:
+        return ""
+    own = repr(str(item["shared_hsm"])) if item["shared_hsm"] else "not set"
+    others = " and ".join(f"{name!r} on {format_hosts(names)}" for name, names in sorted(hosts_by_name.items()))
+    return escape_controls(f" (shared_hsm is {own} here, but {others})")
 
 
 def narrow(obstacle: Obstacle, item: KeyItem, row: InspectionRow, sharers: Collection[str]) -> Obstacle | None:

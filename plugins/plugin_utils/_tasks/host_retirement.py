@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_removal, token_users
@@ -37,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     host_keys,
     retiring_keys,
     revocations,
+    shared_hsm_keys,
     unseen_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -161,8 +163,12 @@ def _plan_host(
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
     shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, task.read_shared_keys)
+    on_shared_hsms = shared_hsm_keys.find(task.vault, survey, host, task.hosts, task.read_shared_keys)
+    successors = _find_shared_successors(keys_to_remove, shared, on_shared_hsms.keys())
+    keys_to_remove = [item for item in keys_to_remove if item.key.path not in successors]
     selection.staying += [item.key.path for item in keys_to_remove if item.may_be_another_hosts(shared, proven)]
     keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
+    shared.update(successors)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     keys_to_remove = [item for item in keys_to_remove if item.key.path not in shared]
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
@@ -173,8 +179,10 @@ def _plan_host(
             task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
         )
 
-    retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host}, states.keys() - {host})
+    others = set(task.hosts) - {host}
+    retiring = ending_keys.RetiringHost(host, proven, present, others, states.keys() - {host}, on_shared_hsms)
     keys = ending_keys.classify(task.vault, survey, retiring)
+    keys = replace(keys, ending=keys.ending - {successor.key_id for successor in successors.values()})
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, keys.ending))
 
     plan.keys_to_remove += keys_to_remove
@@ -190,6 +198,19 @@ def _plan_host(
     plan.volumes += retiring_keys.describe_volumes(survey, host)
     plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(selection.staying))
     plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})
+
+
+def _find_shared_successors(
+    keys: Sequence[retiring_keys.KeyToRemove], shared: Mapping[str, token_removal.Obstacle], shared_ids: Set[str]
+) -> dict[str, token_removal.Obstacle]:
+    """Return, by location, why each successor on a shared HSM stays: for the same hosts as the key in use."""
+    successors = {}
+    for item in keys:
+        obstacle = shared.get(item.declared.path)
+        is_successor = KeyLocation.parse(item.key.path).is_successor
+        if obstacle and obstacle.key_id in shared_ids and is_successor and item.key.key_id:
+            successors[item.key.path] = replace(obstacle, location=item.key.path, key_id=item.key.key_id)
+    return successors
 
 
 def _format_report(

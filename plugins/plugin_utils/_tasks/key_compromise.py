@@ -5,7 +5,7 @@
 """The controller side of key_compromise. The playbook calls it before and after each of its steps.
 
 1. The stolen keys are those that the operator names, and those whose possession a compromised host has *proven*. A
-   host's unproven claim selects no key.
+   host's unproven claim selects no key, unless the inventory declares that it shares the key (shared_hsm_keys.py).
 2. The host is taken out of service, and the keys are banned. A key ID that neither the vault nor a host has may be
    mistyped, and is not banned.
 3. The certificates of these keys that the hosts' searches found are recorded, and the revocable ones are returned.
@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     compromise_steps,
     host_keys,
     revocations,
+    shared_hsm_keys,
     stolen_copies,
     stolen_disk_keys,
 )
@@ -279,6 +280,7 @@ def _isolate_host(
             raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
 
     key_ids |= host_keys.list_proven(vault, survey, host)
+    key_ids.update(shared_hsm_keys.find(vault, survey, host, task.hosts, task.read_shared_keys))
     host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
     if is_rebuilt:
         state = host_states.REBUILT

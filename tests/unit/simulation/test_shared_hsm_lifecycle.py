@@ -168,6 +168,7 @@ def test_undeclared_host_keeps_the_guard(simulation):
 
     outcome = cluster.play("rotate", keyops_rotate_key_ids=[key_id])
     assert "in use on host2" in outcome.message and "the same shared_hsm" in outcome.message
+    assert "(shared_hsm is 'cluster' here, but 'another' on host2)" in outcome.message
     assert cluster.read_keys() == {cluster.name: key_id}
 
 
@@ -459,3 +460,67 @@ def test_next_run_completes_a_rotation_that_was_killed_at_any_write_to_the_token
         if not was_killed:
             break
     assert step > 1
+
+
+@pytest.mark.parametrize("hsm", ["another", pytest.param("cluster", marks=pytest.mark.system)])
+def test_compromised_host_has_the_key_of_another_only_if_both_declare_it(simulation, hsm):
+    cluster = Cluster(simulation)
+    cluster.hosts[1].items[cluster.name]["shared_hsm"] = hsm
+    key_id = cluster.provision()
+    stolen = {"keyops_compromised_host": "host2", "keyops_reason": "stolen"}
+
+    is_shared = hsm == "cluster"
+    assert ("NOT banned" not in cluster.play("compromise", check_mode=not is_shared, **stolen).screen) == is_shared
+    if is_shared:
+        keys = cluster.read_keys()
+        assert cluster.read_served(cluster.hosts[0]) == keys[cluster.name] != key_id
+        cluster.run("compromise", keyops_rebuilt=True, **stolen)
+        assert cluster.read_keys() == keys
+
+
+@pytest.mark.full
+def test_last_user_revokes_the_certificates_of_keys_that_another_host_created(simulation):
+    cluster, key_id = start(simulation)
+    cluster.run("rotate", keyops_rotate_key_ids=[key_id])
+    cluster.hosts[0].items[cluster.name]["state"] = "absent"
+    cluster.run("provision", "host1")
+
+    screen = cluster.run("retire_host", keyops_host="host2", keyops_reason="old").screen
+    assert "Revoked:" in screen and "Not revoked" not in screen
+
+
+@pytest.mark.full
+@BOTH_KEYS
+def test_retirement_spares_the_successor_like_its_key(simulation, name):
+    cluster, _key_id = start(simulation, name, days=61)
+    cluster.run("rotate", "host1")
+
+    screen = cluster.run("retire_host", keyops_host="host1", keyops_reason="old").screen
+    assert screen.count("stays on the token") == 2
+    assert "Other keys" not in screen and "Revoked:" not in screen
+
+
+@pytest.mark.full
+def test_rotate_only_selects_the_key_in_any_spelling(simulation):
+    cluster = Cluster(simulation)
+    item = cluster.hosts[1].items[cluster.name]
+    item["key"] = item["key"].replace("object=hsm", "object=%68sm")
+    assert item["key"] != cluster.hosts[0].items[cluster.name]["key"]
+    key_id = cluster.provision()
+
+    cluster.run("rotate", keyops_rotate_key_ids=[key_id], keyops_rotate_only=[item["key"]])
+    cluster.assert_replaced(key_id)
+
+
+@pytest.mark.full
+def test_host_with_the_id_of_a_replaced_key_is_told_to_remove_it(simulation):
+    cluster, key_id = start(simulation)
+    cluster.run("rotate", keyops_rotate_key_ids=[key_id])
+    item = cluster.hosts[1].items[cluster.name]
+    uri = item["key"]
+    old_id = "".join(f"%{byte:02x}" for byte in bytes.fromhex(key_id[:40]))
+    item["key"] = uri.replace("object=", f"id={old_id};object=")
+    assert "remove id= from the URI" in cluster.play("provision", "host2").message
+
+    item["key"] = uri
+    cluster.run("provision")
