@@ -50,6 +50,7 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
 
@@ -78,7 +79,7 @@ def card_certificates(
             if certificate:
                 items.append(_build_item(export["dest"], export, certificate))
 
-        for item in keys:
+        for item in short_form.expand_valid(keys):
             # Only a URI of a token can be the destination of an export in the format "token".
             is_on_card = KeyLocation.parse(str(item.get("key"))).kind is TOKEN and _identify_card(item["key"]) in cards
             if is_on_card and _has_certificate(item, issuer):

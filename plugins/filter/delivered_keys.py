@@ -50,6 +50,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SIGNING_USAGES
 
 
@@ -66,7 +67,7 @@ def delivered_keys(
         rows: The results of the module key_export.
         keys: The host's keys, like the inventory variable ``keyops_keys``.
     """
-    declared = {item["key"]: item for item in keys}
+    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
     items: dict[str, dict[str, object]] = {}
     for export in exports:
         for exported in export["keys"]:

@@ -49,6 +49,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_removal_item
 
 
@@ -64,7 +65,7 @@ def retired_keys(
             passed are selected.
     """
     items: dict[str, dict[str, Any]] = {}
-    for item in keys:
+    for item in short_form.expand_valid(keys):
         items.setdefault(item["key"], {}).update(item)
     removed = []
     for row in rows:

@@ -52,6 +52,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_successor_item
 
 #: The states of a key whose successor must be generated, must be certified, or is ready.
@@ -70,7 +71,7 @@ def successor_keys(
         rows: The results of the module key_rotation_info.
         rotated: That module's option ``keys``, which names the certificates.
     """
-    declared = {item["key"]: item for item in keys}
+    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
     certificates = {item["key"]: item.get("certificate") for item in rotated}
     successors = []
     for row in rows:

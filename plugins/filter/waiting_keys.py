@@ -48,6 +48,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
 
 
@@ -55,7 +56,7 @@ def waiting_keys(
     keys: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], issuer: object = None
 ) -> list[dict[str, Any]]:
     """Return the item of each key whose CSR waits, with the paths that its row has."""
-    declared = {item["key"]: item for item in keys}
+    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
     return [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
 
 

@@ -45,7 +45,7 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed
 
 
 def archivable(value: object) -> bool:
@@ -60,6 +60,8 @@ def archivable(value: object) -> bool:
     """
     if isinstance(value, str):
         value = {"usage": value}
+    if isinstance(value, Mapping) and "purpose" in value and "key" in value:  # an item of keyops_keys
+        value = short_form.expand_valid([value])[0]
     if not isinstance(value, Mapping) or not {"usage", "archivable"} & set(value):
         raise AnsibleFilterError("archivable: expected a usage, or a dictionary with usage and optionally algorithm")
     if isinstance(value.get("archivable"), bool):

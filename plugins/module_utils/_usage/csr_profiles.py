@@ -198,15 +198,20 @@ def derive_host_name(common_name: str) -> str | None:
 
     It has the form that clients compare (RFC 9525 section 6): lower case, A-labels, and no trailing dot.
     """
-    # Python's codec "idna" maps a sharp s to "ss", unlike clients (IDNA2008). str.lower would add a final sigma.
-    lowered = "".join(character.lower() for character in unicodedata.normalize("NFKC", common_name))
-    name = lowered.replace("\u3002", ".").removesuffix(".")
+    name = encode_host_name(common_name)
     try:
         return f"IP:{ipaddress.ip_address(name.strip('[]').partition('%')[0])}"
     except ValueError:
-        name = ".".join(_encode_label(label) for label in name.split("."))
         is_host_name = alternative_names.DNS_NAME.fullmatch(name) and re.search(r"\.[^.]*[a-z]", name)
         return f"DNS:{name}" if is_host_name and len(name) <= 253 else None
+
+
+def encode_host_name(text: str) -> str:
+    """Return a host name in lower case, with A-labels and without a trailing dot. It is not validated."""
+    # Python's codec "idna" maps a sharp s to "ss", unlike clients (IDNA2008). str.lower would add a final sigma.
+    lowered = "".join(character.lower() for character in unicodedata.normalize("NFKC", text))
+    labels = lowered.replace("\u3002", ".").removesuffix(".").split(".")
+    return ".".join(_encode_label(label) for label in labels)
 
 
 def _encode_label(label: str) -> str:

@@ -19,6 +19,8 @@ from typing import Annotated, Any, Literal, TypedDict, Union, get_type_hints
 
 #: The tables of the reference page. Internal options, which the roles set, are in none of them.
 Topic = Literal["common", "request", "services", "archive", "replacement", "tokens", "internal"]
+#: The values of the option ``purpose``; short_form.py has their meaning.
+PURPOSES = ("tls_server", "tls_client", "smime_encryption", "smime_signing", "code_signing", "ca")
 
 
 @dataclass(frozen=True)
@@ -27,7 +29,7 @@ class Option:
 
     Attributes:
         description: One or two sentences of Markdown for the reference table.
-        consumers: The names of the modules that consume the option.
+        consumers: The names of the modules that consume the option; none if short_form.py expands it to others.
         topic: The table that lists the option.
         default: The default as Markdown, if it is not the one in the consumers' argument specs.
     """
@@ -61,6 +63,24 @@ class DeclaredKey(TypedDict, total=False):
             default="required",
         ),
     ]
+    purpose: Annotated[
+        Union[list[str], str],
+        Option(
+            "[What the key is for](certificates.md#purposes): `tls_server`, `tls_client` (or a list of both), "
+            "`smime_encryption`, `smime_signing`, `code_signing` or `ca`.",
+            [],
+            "common",
+        ),
+    ]
+    names: Annotated[
+        Union[list[str], str],
+        Option(
+            "With `purpose`, the [names](certificates.md#purposes) for the certificate: host names, IP addresses, "
+            "email addresses, or the name of a person or CA.",
+            [],
+            "common",
+        ),
+    ]
     usage: Annotated[
         str,
         Option(
@@ -75,7 +95,7 @@ class DeclaredKey(TypedDict, total=False):
                 "private_key_info",
             ],
             "common",
-            default="required",
+            default="from `purpose`, otherwise required",
         ),
     ]
     algorithm: Annotated[
@@ -93,6 +113,7 @@ class DeclaredKey(TypedDict, total=False):
             "The CSR to write; see [its options](#options-of-request).",
             ["private_key", "csr", "key_certificate", "key_rotation", "key_services"],
             "common",
+            default="from `purpose`",
         ),
     ]
     issuer: Annotated[
@@ -107,7 +128,7 @@ class DeclaredKey(TypedDict, total=False):
     certificate: Annotated[
         str,
         Option(
-            "The path of the certificate. With an issuer, the CSR `mail.csr` implies `mail.pem`.",
+            "The path of the certificate. With an issuer or a `purpose`, the CSR `mail.csr` implies `mail.pem`.",
             [
                 "private_key",
                 "key_archive",
@@ -121,7 +142,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     reload: Annotated[
-        list[str],
+        Union[list[str], str],
         Option("The services to reload after the key or its certificate has changed.", ["key_services"], "common"),
     ]
     owner: Annotated[
@@ -227,7 +248,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     restart: Annotated[
-        list[str],
+        Union[list[str], str],
         Option("The services to restart after the key or its certificate has changed.", ["key_services"], "services"),
     ]
     verify: Annotated[
@@ -332,7 +353,15 @@ class DeclaredKey(TypedDict, total=False):
     certificates_path: Annotated[
         str, Option("A PEM file for all archived certificates of the recovered key.", ["key_recovery"], "archive")
     ]
-    path: Annotated[str, Option("The absolute path of the CSR.", ["csr"], "request", default="required")]
+    path: Annotated[
+        str,
+        Option(
+            "The absolute path of the CSR.",
+            ["csr"],
+            "request",
+            default="`www.csr` next to `www.key`; for a key on a token, next to `certificate`",
+        ),
+    ]
     subject: Annotated[
         object, Option("The distinguished name: `CN=mail, O=Example` or `{CN: mail, O: Example}`.", ["csr"], "request")
     ]

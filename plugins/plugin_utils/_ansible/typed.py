@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
 #: The maximum number of errors in one message.
@@ -72,14 +72,14 @@ def require_keys(keys: object) -> None:
 
 
 def normalize_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Return a key's inventory settings with ``usage``, ``algorithm``, ``state`` and ``archive`` spelled canonically.
+    """Return an item in the long form, with ``usage``, ``algorithm``, ``state`` and ``archive`` spelled canonically.
 
     Raises:
-        OptionError: One of them is ambiguous or invalid.
+        OptionError: One of them is ambiguous or invalid, or the item cannot be expanded (short_form.py).
     """
     selectors = {name: item[name] for name in _SELECTING_OPTIONS if name in item}
     normalized, _warnings = read(_SELECTING_OPTIONS, selectors)
-    return cast(DeclaredKey, {**item, **normalized})
+    return short_form.expand({**item, **normalized})
 
 
 def is_archived(item: DeclaredKey) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 
 #: The options that an item of ``other_keys`` has in common with a declared key.
 _OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")
@@ -23,7 +24,7 @@ def list_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """
     locations = []
     seen = set()
-    for item in keys:
+    for item in short_form.expand_valid(keys):
         if not item.get("key"):
             continue
         directories = _describe_directories(item)

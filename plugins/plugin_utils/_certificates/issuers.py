@@ -16,6 +16,7 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
@@ -77,10 +78,7 @@ def get_certificate_path(item: Mapping[str, Any]) -> str:
     """
     if item.get("certificate"):
         return str(item["certificate"])
-    path = str(item["request"]["path"]).removesuffix(".csr") + ".pem"
-    if path == item.get("key"):
-        raise OptionError(f"certificate: {path} is the key itself; specify a different path for its certificate")
-    return path
+    return short_form.derive_certificate_path(str(item["request"]["path"]), item.get("key"))
 
 
 def group_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, short_form, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -97,7 +97,7 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
         typed.require_keys(keys)
         if module == "key_certificate":
             # The role rotate adds options for this module that users cannot declare.
-            return list(map(dict, issuers.list_certificate_items(map(typed.normalize_declared_key, keys), issuer)))
+            return list(map(dict, issuers.list_certificate_items(map(_normalize_item, keys), issuer)))
         return _select_items(keys, module, issuer, notifies, warn)
     except OptionError as error:
         raise OptionError(f"keyops_keys: {error}") from None
@@ -179,10 +179,7 @@ def get_suboptions(module: str) -> ArgumentSpec:
 
 
 def _normalize_item(item: DeclaredKey) -> DeclaredKey:
-    """Validate the options usage, algorithm, state and archive of a key in the user's list.
-
-    Return a copy of the key's options with these four in their standard spelling. An OptionError names the key.
-    """
+    """Return a key of the user's list in the long form and the standard spelling. An OptionError names the key."""
     try:
         normalized = typed.normalize_declared_key(item)
         age_options.check(normalized)
@@ -257,9 +254,13 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
 
 
 def _derive_csr_options(item: DeclaredKey) -> ModuleItem:
-    """Return a key's CSR settings (its option ``request``); raise OptionError if they lack the CSR file's path."""
+    """Return a key's CSR settings (its option ``request``); raise OptionError if they lack names or a path."""
+    try:
+        short_form.require_names(item)
+    except OptionError as error:
+        raise OptionError(f"{item.get('key')}: {error}") from error
     if not item["request"].get("path"):
-        raise OptionError(f"{item.get('key')}: request: path is missing; set it to the path of the CSR file")
+        raise OptionError(f"{item.get('key')}: request: path is missing; set it, or the key's option certificate")
     return item["request"]
 
 

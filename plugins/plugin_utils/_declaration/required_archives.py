@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed
 
 
 def list_required(
@@ -33,7 +33,7 @@ def list_required(
         if key.get("usage") not in required or key.get("state", "present") != "present":
             continue
         if not (recovery_groups and typed.is_archived(key)):
-            selected.append(item)
+            selected.append(short_form.expand(item))
     return selected
 
 

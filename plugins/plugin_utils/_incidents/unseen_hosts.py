@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -65,7 +66,7 @@ def _list_certified_names(declared: object) -> Iterator[str]:
     """Yield the shortened file name of each item of ``keyops_keys`` that has or requests a certificate."""
     if not isinstance(declared, list):
         return
-    for item in declared:
+    for item in short_form.expand_valid(declared):
         if not isinstance(item, Mapping) or item.get("state") == "absent":
             continue
         if item.get("key") and (item.get("certificate") or item.get("request")):

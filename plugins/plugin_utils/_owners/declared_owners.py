@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT, USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -23,7 +23,7 @@ _CSR_SPEC = {**SIGNING_CSR_CONTENT, "usage": {"type": "str", "choices": USAGES, 
 _CERTIFICATE_OPTIONS = ("request", "certificate", "certificates")
 _SERVICE_OPTIONS = ("reload", "restart", "verify")
 #: All options that ``read`` uses. Passphrases, PINs and issuers need not be available to it.
-OPTIONS = ("key", "key_owner", "state", *_CSR_SPEC, *_CERTIFICATE_OPTIONS, *_SERVICE_OPTIONS)
+OPTIONS = ("key", "key_owner", "state", "purpose", "names", *_CSR_SPEC, *_CERTIFICATE_OPTIONS, *_SERVICE_OPTIONS)
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class OwnedItem:
 def read(host: str, items: Iterable[object], default_owner: object) -> list[OwnedItem]:
     """Return the owners of a host's items. Invalid options are ignored here; the modules that use them refuse them."""
     owned = []
-    for item in items:
+    for item in short_form.expand_valid(items):
         if not isinstance(item, Mapping) or str(item.get("state")).lower() == "absent":
             continue
         owner = str(item.get("key_owner") or default_owner or host)

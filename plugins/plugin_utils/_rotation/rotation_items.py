@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -58,7 +58,7 @@ class RotationItems:
         self._params = params
         self._host = host
         self._warn = warn
-        keys = cast("list[DeclaredKey]", params["keys"])
+        keys: list[DeclaredKey] = short_form.expand_valid(params["keys"])
         if params["only"]:
             locations = [str(item.get("key")) for item in keys]
             selected = {spellings.choose(text, locations) for text in params["only"]}

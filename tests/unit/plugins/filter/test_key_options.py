@@ -102,7 +102,7 @@ def test_a_request_has_a_mode_and_an_owner_of_its_own() -> None:
         ([{"key": "/keys/a.key", "key_id": "0" * 64}], "private_key"),
         ([{"key": "/keys/a.key", "request": {"path": "/a.csr", "subject_alt_nmae": ["DNS:a"]}}], "csr"),
         ([{"key": "/keys/a.key", "request": {"path": "/a.csr", "subject_alt_nmae": ["DNS:a"]}}], "key_archive"),
-        ([{"key": "/keys/a.key", "request": {"subject": "CN=a"}}], "csr"),
+        ([{"key": "pkcs11:token=hsm;object=a", "request": {"subject": "CN=a"}}], "csr"),
     ],
 )
 def test_what_no_module_takes_is_an_error(keys: list[dict], module: str) -> None:

@@ -65,6 +65,6 @@ def test_every_suboption_of_a_module_is_declared_or_has_another_source(module):
 
 
 def test_every_option_has_a_known_consumer():
-    for option in key_schema.OPTIONS.values():
-        assert option.consumers
+    for name, option in key_schema.OPTIONS.items():
+        assert option.consumers or name in ("purpose", "names")
         assert set(option.consumers) <= set(declared_keys.MODULES)
