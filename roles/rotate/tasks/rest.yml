@@ -8,7 +8,7 @@
 
 - name: Switch the keys on shared HSMs
   ansible.builtin.include_tasks: shared.yml
-  when: __keyops_needs_pass | bool and not __keyops_in_batches | default(false)  # with batches, the closing play does that
+  when: __keyops_needs_pass | bool and not __keyops_in_batches | default(false) | bool  # with batches, the closing play does that
 
 - name: Renew the CRLs of the CAs on tokens and other hosts
   ansible.builtin.include_role:

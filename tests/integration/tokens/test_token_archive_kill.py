@@ -145,6 +145,7 @@ def test_archiving_from_a_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     kill_at_random(attempt, attempt.archive, untouched, untouched)
 
 
+@pytest.mark.full
 def test_recovering_into_a_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A private key is never there without its public half, and the one-time key goes with the request.
 

@@ -405,7 +405,7 @@ def test_host_with_another_key_is_refused(simulation):
         assert f"host1 has the key {key_id[:16]}" in message and "has another key" in message
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_replaced_hsm_gets_one_new_key_on_request(simulation):
     cluster, key_id = start(simulation)
     cluster.hosts[0].token.replace()
