@@ -544,6 +544,9 @@ PROVISIONED_KEYS: ArgumentSpec = {
     KEYS_OPTION_BY_MODULE["key_services"]: _build_optional_keys(SERVED_KEYS),
 }
 
+#: The only kind of issuer without required settings. Its name stands for the dictionary ``{self_signed: {}}``.
+SELF_SIGNED = "self_signed"
+
 #: The alternative to those lists. The controller expands it into them, so a host gets neither ``keys`` nor ``issuer``.
 DECLARED_KEYS: ArgumentSpec = {
     "keys": {"type": "list", "elements": "dict", "no_log": True},

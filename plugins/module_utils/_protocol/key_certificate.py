@@ -178,6 +178,24 @@ class ProofRow(TypedDict):
     is_skipped: bool
 
 
+class SelfSigningRequest(TypedDict):
+    """A certificate that a key is to sign for itself."""
+
+    #: The item's option ``certificate``.
+    path: str
+    #: The CSR that the controller has checked, as PEM.
+    request: str
+    not_before: str
+    not_after: str
+
+
+class SelfSigningRow(TypedDict):
+    """A self-signed certificate as PEM, or else why there is none."""
+
+    issued: str
+    problem: str
+
+
 class CertificateSummary(TypedDict):
     """The facts of a certificate in results and diffs; all are None without one."""
 
@@ -215,6 +233,7 @@ class WaitingRow(Row):
 
 INSPECT: Step[None, None, InspectionRow] = Step("look")
 PROVE: Step[list[ProofRequest], None, ProofRow] = Step("prove")
+SELF_SIGN: Step[list[SelfSigningRequest], None, SelfSigningRow] = Step("self_sign")
 WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write")
 PUBLISH: Step[ChallengeRequest, None, None] = Step("publish")
 WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw")

@@ -13,6 +13,8 @@ those that cannot be written (uninstalled_certificates.py). A token gets its cop
 
 Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_keys/possession.py).
 
+Step ``self_sign``: signing keys sign their own certificates (self_signing.py). Nothing is written.
+
 Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
 
@@ -39,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     TokenMissing,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
@@ -74,6 +77,8 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Inspect the CSRs and certificates, install certificates, or handle possession and ACME challenges."""
     if task.step == protocol.PROVE.name:
         return FlowResult(False, _prove_possession(task))
+    if task.step == protocol.SELF_SIGN.name:
+        return FlowResult(False, _self_sign(task))
     if task.step in (protocol.PUBLISH.name, protocol.WITHDRAW.name):
         _update_challenges(task)
         return FlowResult(False, [])
@@ -149,6 +154,41 @@ def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, st
             "problem": "",
             "is_skipped": False,
         }
+
+
+def _self_sign(task: HostTask[protocol.Options]) -> list[protocol.SelfSigningRow]:
+    """Have the key of each requested item sign its own certificate."""
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    items_by_path = {item["certificate"]: item for item in task.params["keys"]}
+    rows: list[protocol.SelfSigningRow] = []
+    for request in task.read_relay(protocol.SELF_SIGN):
+        try:
+            issued = _issue_self_signed(items_by_path[request["path"]], request, state_dir)
+            rows.append({"issued": issued, "problem": ""})
+        except KeyopsError as error:
+            rows.append({"issued": "", "problem": str(error)})
+    return rows
+
+
+def _issue_self_signed(item: protocol.KeyItem, request: protocol.SelfSigningRequest, state_dir: str) -> str:
+    """Open the store of an item's key, and return the key's new self-signed certificate as PEM."""
+    # Not at the top: most certificates come from a CA.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import self_signing
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+
+    if not item["key"]:
+        raise OptionError("key: is missing; the issuer self_signed signs with it")
+    access = KeyAccess(key=item["key"], passphrase=item["passphrase"], pin=item["pin"])
+    validity = (times.parse(request["not_before"]), times.parse(request["not_after"]))
+    file = _read_certificate(item)
+    with contextlib.ExitStack() as stack:
+        context = StoreContext([access], state_dir, read_only=False, stack=stack)  # a token must be locked
+        key = open_store(KeyLocation.parse(access["key"]).kind, context).find_proving_key(access)
+        if key is None:
+            raise explain_missing_key()
+        own = [facts.der for facts in file.certificates if facts.key_id == key.facts.key_id] if file else []
+        return self_signing.issue(key, request["request"], validity, own[0] if own else None)
 
 
 def _lacks_pin(item: protocol.KeyItem) -> bool:

@@ -114,6 +114,8 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problem
 
     A list is converted item by item, and secrets are left unchanged. Errors and warnings are added to ``problems``.
     """
+    if option.get("type") == "dict" and name.rpartition(".")[2] == "issuer" and value == _options.SELF_SIGNED:
+        return {_options.SELF_SIGNED: {}}
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":

@@ -18,7 +18,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     Refusal,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
     CertificateSummary,
@@ -39,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.cur
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
 
 _NO_CERTIFICATE = CertificateSummary(
@@ -111,13 +111,14 @@ class CertificatePlan:
         return self.item["issuer"] or {}
 
     @property
-    def order(self) -> OrderItem:
+    def order(self) -> Order:
         """The certificate order for the CA: the PEM CSR, and the identifier of the certificate that it replaces.
 
         The CSR can be missing only in check mode, which calls no CA.
         """
         csr_pem = self.csr.pem if self.csr else ""
-        return {"request": csr_pem, "replaces": self.item["replaces"]}
+        usage = self.csr.usage if self.csr else self.item["usage"]
+        return Order(request=csr_pem, replaces=self.item["replaces"], usage=usage, certificate=self.item["certificate"])
 
 
 def build_plan(

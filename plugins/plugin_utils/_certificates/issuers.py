@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
@@ -44,8 +44,10 @@ def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | Non
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
     """
-    if not (default is None or default is False or isinstance(default, Mapping)):
-        raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(registry.KINDS)}")
+    if not (default is None or default is False or default == SELF_SIGNED or isinstance(default, Mapping)):
+        raise OptionError(
+            f"keyops_issuer: it must be a dictionary with one of {', '.join(registry.KINDS)}, or just {SELF_SIGNED}"
+        )
     declared = item.get("issuer", default)
     if item.get("state", "present") == "absent" or not declared:
         return None

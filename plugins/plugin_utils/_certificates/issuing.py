@@ -12,11 +12,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_order
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    IssuerContext,
+    Order,
+)
 
 
 @dataclass(frozen=True)
@@ -29,9 +31,7 @@ class IssuerReply:
     error_class: str = ""
 
 
-def submit(
-    issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
-) -> list[IssuerReply]:
+def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerContext) -> list[IssuerReply]:
     """Submit CSRs to the CA that ``issuer`` configures, and return the certificate or the error for each."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key
     try:

@@ -127,7 +127,10 @@ def list_steps_for_trust(status: RevocationStatus, registered_ca_keys: set[str])
             "rotate with the keys that it had certified in keyops_rotate_key_ids."
         )
     if status.self_signed:
-        steps.append("Remove each self-signed certificate above wherever it is trusted.")
+        steps.append(
+            "A self-signed certificate cannot be revoked. Remove each self-signed certificate above wherever it is "
+            "trusted."
+        )
     return steps
 
 

@@ -35,7 +35,7 @@ argument_specs:
         description:
           - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
             with C(issuer=false). Without an issuer, you obtain the certificates yourself.
-          - Set exactly one of C(acme), C(pki), C(authority) and C(tasks).
+          - Set exactly one of C(acme), C(pki), C(authority), C(tasks) and C(self_signed).
           - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
           - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
             C(vault) for a server or credential other than C(keyops_vault).
@@ -44,7 +44,9 @@ argument_specs:
             key; the default is the controller.
           - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
             C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
-        type: dict
+          - C(self_signed) has each signing key sign its own certificate. It accepts C(days). Without that, the string
+            V(self_signed) suffices.
+        type: raw
         default: {}
       keyops_disks:
         description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).

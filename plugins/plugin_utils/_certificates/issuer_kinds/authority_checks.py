@@ -87,7 +87,7 @@ def check_key_policy(params: Options, is_on_controller: bool, policy: object, is
     return ca_key_policy.check_ca_key(policy, issuer_settings.describe_ca(params), params["key"], facts, is_first)
 
 
-def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object) -> None:
+def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object, kind: str) -> None:
     """Raise PolicyRefused if the policy would refuse a certificate that is issued now for ``days`` days."""
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
@@ -102,4 +102,4 @@ def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str,
         text = f"the CA would issue certificates for {days} days"
         explained = replace(violation, text=text, remedy="set the issuer's days to at most that limit")
         # A rule that is not enforced causes its warning when the certificate is validated.
-        policy_enforcement.refuse_violations([("issuer.authority.days", explained)])
+        policy_enforcement.refuse_violations([(f"issuer.{kind}.days", explained)])

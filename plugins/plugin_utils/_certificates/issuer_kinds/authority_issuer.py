@@ -73,7 +73,7 @@ class AuthorityIssuer(Issuer):
         params, _warnings = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
         ca = authority_checks.check_ca(params, "host" not in self.settings, context.decrypt)
         if context.usage and context.policy is not None:
-            authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy)
+            authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
 
     def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
         if policy is None:

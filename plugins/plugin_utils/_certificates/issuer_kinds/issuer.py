@@ -32,6 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 _OPTION_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,39}")
 
 
+class Order(OrderItem):
+    """A CSR for an issuer, with its key's usage and the path on the host of the certificate."""
+
+    usage: str | None
+    certificate: str
+
+
 @dataclass(frozen=True)
 class CheckContext:
     """What an issuer is checked against.
@@ -144,7 +151,7 @@ class Issuer(ABC):
         """Raise a KeyopsError if it is known, without the network, that no acceptable certificate will be issued."""
 
     @abstractmethod
-    def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
+    def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
         """Return a module result whose ``results`` has an ``IssuedRow`` for each CSR, in the same order.
 
         A refused CSR must not affect the others. Raise a KeyopsError only for a failure of all.

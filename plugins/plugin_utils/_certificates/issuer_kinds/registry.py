@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The kinds of issuers. The option ``issuer`` is a dictionary with one member, whose name is the kind."""
+"""The kinds of issuers. The option ``issuer`` is a dictionary with one member, whose name is the kind.
+
+``self_signed`` needs no settings, so that name alone is accepted too.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     describe_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.pki_issuer import PkiIssuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.self_signed_issuer import (
+    SelfSignedIssuer,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
     TasksIssuer,
 )
@@ -27,6 +33,7 @@ KINDS: dict[str, type[Issuer]] = {
     PkiIssuer.kind: PkiIssuer,
     AuthorityIssuer.kind: AuthorityIssuer,
     TasksIssuer.kind: TasksIssuer,
+    SelfSignedIssuer.kind: SelfSignedIssuer,
 }
 
 
@@ -38,6 +45,8 @@ def load(option: object, key: str = "") -> Issuer:
     """
     prefix = f"issuer: for {key}" if key else "issuer"
     expected = f"it must have exactly one of {', '.join(KINDS)}"
+    if option == SelfSignedIssuer.kind:
+        return SelfSignedIssuer({})
     if not isinstance(option, Mapping):
         raise OptionError(f"{prefix}: {expected}")
     unknown = describe_unknown(option, KINDS, "kind")

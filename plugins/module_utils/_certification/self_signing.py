@@ -1,0 +1,124 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Have a signing key, in any store, sign its own certificate.
+
+- The certificate has the content of a CSR that this key has signed. A nonsigning key never signs one.
+- A renewed root keeps its subject, key identifier and constraints, so that what it has issued stays valid.
+"""
+
+from __future__ import annotations
+
+import datetime
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    IssuerRefused,
+    OptionError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+except ImportError as error:
+    record_missing_library(error)
+
+#: The index of the member ``signature`` in a version 3 TBSCertificate (RFC 5280 section 4.1).
+_SIGNATURE_INDEX = 2
+
+
+def issue(
+    key: ProvingKey, csr_pem: str, validity: tuple[datetime.datetime, datetime.datetime], current_der: bytes | None
+) -> str:
+    """Return a new self-signed certificate as PEM. ``current_der`` is the key's present certificate, if it has one.
+
+    Raises:
+        IssuerRefused: The key may not sign, the CSR has no subject, or a root's subject would change.
+        OptionError: The CSR is not this key's.
+    """
+    content = csr_profiles.read(csr_pem.encode())
+    if content is None or content.key_id != key.facts.key_id:
+        raise OptionError("key: it has not signed the CSR; create the CSR again with csr")
+    is_for_signing = classify_bits(frozenset(content.key_usage)) in usages.SIGNING
+    if not is_for_signing or key.facts.bound_usage in (*usages.NONSIGNING, CONFLICT):
+        raise explain_nonsigning_key()
+    if not list(content.subject):
+        remedy = offer("set request.subject", "correct")
+        raise IssuerRefused(f"a self-signed certificate needs a subject, which also names its issuer; {remedy}")
+
+    csr = csr_profiles.load(csr_pem.encode())
+    subject = csr.subject
+    extensions = {extension.oid: (extension.value, extension.critical) for extension in csr.extensions}
+    extensions[x509.BasicConstraints.oid] = (x509.BasicConstraints(content.certificate_authority, None), True)
+    extensions[x509.SubjectKeyIdentifier.oid] = (x509.SubjectKeyIdentifier.from_public_key(csr.public_key()), False)
+    if content.certificate_authority and current_der:
+        current = x509_loading.load_certificate(current_der)
+        with x509_loading.translate_errors():
+            if _is_ca(current):
+                subject = _keep_subject(current.subject, subject)
+                extensions.update(_read_lasting_extensions(current))
+
+    identifier, _critical = extensions[x509.SubjectKeyIdentifier.oid]
+    own_identifier = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+    extensions[own_identifier.oid] = (own_identifier, False)
+
+    builder = x509.CertificateBuilder(subject, subject, csr.public_key(), x509.random_serial_number())
+    builder = builder.not_valid_before(validity[0]).not_valid_after(validity[1])
+    for value, critical in extensions.values():
+        builder = builder.add_extension(value, critical)
+    return pem.write("CERTIFICATE", _sign(builder, key)).decode()
+
+
+def explain_nonsigning_key() -> IssuerRefused:
+    """Return the refusal of a self-signed certificate for an encryption key."""
+    remedy = offer("give this key another issuer, such as authority, or issuer: false", "correct")
+    return IssuerRefused(f"the issuer self_signed needs a signing key, and an encryption key never signs; {remedy}")
+
+
+def _is_ca(certificate: x509.Certificate) -> bool:
+    values = [extension.value for extension in certificate.extensions]
+    return any(isinstance(value, x509.BasicConstraints) and value.ca for value in values)
+
+
+def _keep_subject(current: x509.Name, requested: x509.Name) -> x509.Name:
+    """Return a root's subject with its present string types; raise IssuerRefused if another one is requested."""
+    if current != requested:
+        remedy = offer(f"Set request.subject to {escape_controls(current.rfc4514_string())}", "correct")
+        raise IssuerRefused(
+            f"with the subject {escape_controls(requested.rfc4514_string())}, the root would no longer verify the "
+            f"certificates that it has issued. {remedy}, or declare a new root with another key"
+        )
+    return current
+
+
+def _read_lasting_extensions(root: x509.Certificate) -> dict[x509.ObjectIdentifier, tuple[Any, bool]]:
+    """Return the value and critical flag of each extension that a root keeps. Another tool may have chosen them."""
+    extensions = {}
+    for extension in root.extensions:
+        if isinstance(extension.value, (x509.SubjectKeyIdentifier, x509.BasicConstraints, x509.NameConstraints)):
+            extensions[extension.oid] = (extension.value, extension.critical)
+    return extensions
+
+
+def _sign(builder: x509.CertificateBuilder, key: ProvingKey) -> bytes:
+    """Return the DER certificate. cryptography signs only with its own keys, so a throwaway key signs first."""
+    template = builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
+    fields = der.read_sequence(template.public_bytes(serialization.Encoding.DER))[0].children()
+
+    signer = key.build_signer()
+    hash_name = _algorithms.choose_signature_hash(key.facts.algorithm)
+    algorithm = external_csr.encode_signature_algorithm(key.facts.algorithm, hash_name)
+    encoded_fields = [field.whole for field in fields]
+    encoded_fields[_SIGNATURE_INDEX] = algorithm
+    content = der.write(der.SEQUENCE, *encoded_fields)
+    return der.write(der.SEQUENCE, content, algorithm, der.write_bits(signer.sign(content, hash_name)))

@@ -1,0 +1,130 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The issuer self_signed, its roots, and self-signed placeholders, with the real action plugins in this process."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from guarded.bench import Bench
+from plays import story
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+
+@pytest.fixture(name="bench")
+def _bench(tmp_path):
+    return Bench(tmp_path)
+
+
+def declare(bench, name="www", **options):
+    request = {"path": str(bench.host.folder / f"{name}.csr"), "subject": f"CN={name}.example.com"}
+    if options.get("usage") == "certificate_signing":
+        request["certificate_authority"] = True
+    elif "usage" not in options:
+        request["extended_key_usage"] = ["serverAuth"]
+    return {
+        "key": str(bench.host.folder / f"{name}.key"),
+        "usage": "authentication",
+        "algorithm": "ec-p256",
+        "certificate": str(bench.host.folder / f"{name}.pem"),
+        "request": request,
+        **options,
+    }
+
+
+def provision(bench, *items, issuer="self_signed", **options):
+    return bench.run("provisioned_keys", {"keys": list(items), "issuer": issuer, "key_owner": "owner", **options})
+
+
+def rotate(bench, *items, issuer="self_signed", **options):
+    return bench.succeed("rotated_keys", keys=list(items), issuer=issuer, **options)
+
+
+def read(item):
+    return x509.load_pem_x509_certificate(Path(item["certificate"]).read_bytes())
+
+
+def count_days(certificate):
+    return (certificate.not_valid_after_utc - certificate.not_valid_before_utc).days + 1
+
+
+def verify(item, root):
+    story.openssl("verify", "-x509_strict", "-check_ss_sig", "-CAfile", root["certificate"], item["certificate"])
+
+
+def create_with_openssl(item, subject, *options):
+    files = ("-keyout", item["key"], "-out", item["certificate"])
+    new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+    story.openssl("req", "-x509", *new_key, *files, "-subj", subject, "-days", "365", *options)
+    return read(item)
+
+
+@pytest.mark.parametrize(
+    "algorithm",
+    ["ec-p256", *(pytest.param(name, marks=pytest.mark.system) for name in ("ec-p384", "ed25519", "rsa-2048"))],
+)
+def test_a_key_signs_its_own_certificate_once(bench, algorithm):
+    item = declare(bench, algorithm=algorithm)
+    assert provision(bench, item)["changed"]
+
+    verify(item, item)
+    assert count_days(read(item)) == 365
+    assert not read(item).extensions.get_extension_for_class(x509.BasicConstraints).value.ca
+    again = provision(bench, item)
+    assert not again["changed"] and not again.get("warnings")
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("store", ["file", pytest.param("token", marks=pytest.mark.full)])
+def test_a_rotation_gives_the_successor_its_own_certificate(bench, store):
+    item = declare(bench, **({**bench.use_token(), "usage": "signature"} if store == "token" else {}))
+    key_id = provision(bench, item, issuer={"self_signed": {"days": 90}})["generated"]["results"][0]["key_id"]
+    first = read(item)
+    assert count_days(first) == 90
+
+    rotate(bench, item, key_ids=[key_id])
+    assert read(item).public_key() != first.public_key()
+    verify(item, item)
+
+
+@pytest.mark.parametrize(("usage", "algorithm"), [("key_agreement", "ec-p256"), ("key_agreement", "x25519")])
+def test_no_encryption_key_is_generated_for_a_self_signed_certificate(bench, usage, algorithm):
+    item = declare(bench, usage=usage, algorithm=algorithm, issuer="self_signed", archive=False)
+    result = provision(bench, item, issuer={})
+    assert result["error_class"] == "IssuerRefused"
+    assert "self_signed" in result["msg"] and "authority" in result["msg"]
+    assert not Path(item["key"]).exists()
+
+
+def test_a_renewed_root_keeps_its_subject_identifier_and_constraints(bench, monkeypatch):
+    root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
+    extensions = ("subjectKeyIdentifier=0102", "authorityKeyIdentifier=none", "basicConstraints=CA:TRUE,pathlen:1")
+    first = create_with_openssl(root, "/CN=root.example.com", *(f"-addext={text}" for text in extensions))
+    bench.create_vault()
+    monkeypatch.setattr(times, "now", lambda: first.not_valid_after_utc)
+
+    rotate(bench, root)
+    renewed = read(root)
+    assert count_days(renewed) == 3653
+    assert renewed.public_key() == first.public_key()
+    assert renewed.subject.public_bytes() == first.subject.public_bytes()
+    assert renewed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value.digest == b"\1\2"
+    assert renewed.extensions.get_extension_for_class(x509.BasicConstraints).value.path_length == 1
+
+
+def test_a_root_serves_the_issuer_authority_and_is_not_renamed(bench):
+    root = declare(bench, "root", usage="certificate_signing")
+    provision(bench, root)
+    first = read(root)
+    leaf = declare(bench)
+    provision(bench, leaf, issuer={"authority": {"key": root["key"], "certificate": root["certificate"]}})
+    verify(leaf, root)
+
+    root["request"]["subject"] = "CN=mistyped"
+    assert "Set request.subject to CN=root.example.com" in provision(bench, root)["msg"]
+    assert read(root) == first
