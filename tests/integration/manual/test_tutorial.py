@@ -6,15 +6,14 @@
 
 from __future__ import annotations
 
-import json
 import os
-import re
 import sys
 import sysconfig
 from contextlib import closing
 from pathlib import Path
 
 import pytest
+import yaml
 from manual import tutorial
 from manual.page_shell import Shell
 
@@ -66,23 +65,39 @@ def test_the_tutorial_from_the_built_files(clone: Path, environment: dict[str, s
 
 
 def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
-    """The host is this machine, with its files in a temporary directory. The scenario fleet runs ``prepare``."""
-    sections = tutorial.read_sections("README.md")
-    install, dummy_make = re.findall(r"```sh\n(.*?)```", sections["keyops.lifecycle"], re.DOTALL)
-    enrol, inventory, plays = re.findall(r"```\w+\n(.*?)```", sections["The first key"], re.DOTALL)
-    fleet, keys = tmp_path / "home/fleet", tmp_path / "keys"
-    host = {"ansible_connection": "local", "ansible_python_interpreter": "{{ ansible_playbook_python }}"}
+    """The host is this machine, with its files in a temporary directory. The scenario fleet runs ``prepare``.
+
+    This machine's nginx is left alone; test_manual_examples.py runs the same examples with ``reload``.
+    """
+    install, dummy_make = tutorial.read_blocks("README.md", "keyops.lifecycle", "sh")
+    (first_key,) = tutorial.read_blocks("README.md", "The first key", "yaml")
+    (first_commands,) = tutorial.read_blocks("README.md", "The first key", "sh")
+    archived_key, shared = tutorial.read_blocks("README.md", "An archived key", "yaml")
+    (archive_commands,) = tutorial.read_blocks("README.md", "An archived key", "sh")
+    fleet, etc = tmp_path / "home/fleet", tmp_path / "etc"
+    for directory in (fleet / "host_vars", fleet / "group_vars", etc / "nginx"):
+        directory.mkdir(parents=True)
+    local = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": "{{ ansible_playbook_python }}",
+        "ansible_become": False,
+        "keyops_state_dir": str(tmp_path / "state"),
+    }
+    host = yaml.safe_dump(local) + first_key.replace("    reload: nginx\n", "")
+    assert "reload" not in host
+
     with closing(Shell(clone, environment)) as shell:
         shell.run(install)
-        shell.run(enrol)
-        (fleet / "inventory.yml").write_text(inventory.replace("/etc/keyops", str(keys)))
-        (fleet / "host_vars").mkdir()
-        (fleet / "host_vars/mail1.json").write_text(
-            json.dumps({**host, "ansible_become": False, "keyops_state_dir": str(tmp_path / "state")})
-        )
-        output = shell.run(plays.replace("lifecycle.prepare", "lifecycle.prepare --syntax-check"))
+        shell.run("cd ~/fleet")
+        (fleet / "host_vars/web1.yml").write_text(host.replace(" /etc/", f" {etc}/"))
+        shell.run(first_commands.replace("lifecycle.prepare", "lifecycle.prepare --syntax-check"))
+        shell.run(f"openssl verify -CAfile {etc}/nginx/tls/www.pem -verify_ip 192.0.2.7 {etc}/nginx/tls/www.pem")
+
+        (fleet / "host_vars/web1.yml").write_text((host + archived_key).replace(" /etc/", f" {etc}/"))
+        (fleet / "group_vars/all.yml").write_text(shared)
+        output = shell.run(archive_commands)
     assert "1 recoverable" in output
-    assert {path.name for path in keys.iterdir()} >= {"mail.key", "mail.csr", "tls.key", "tls.csr"}
+    assert {path.name for path in (etc / "keyops").iterdir()} >= {"mail.key", "mail.csr"}
 
 
 def test_the_tutorial_and_the_guides_are_short() -> None:

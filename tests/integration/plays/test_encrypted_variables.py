@@ -21,6 +21,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from manual import tutorial
 from plays import story
 from rotation.job_place import ScheduledJob
 
@@ -48,9 +49,12 @@ def play(site: Path, name: str, **variables: object) -> str:
 
 
 def write_inventory(site: Path) -> None:
-    text = re.findall(r"```yaml\n(all:.*?)```", (CHECKOUT / "README.md").read_text(), re.S)[0]
-    readme = yaml.safe_load(re.sub("/etc/keyops|{{ lookup.*/fleet/vault", f"{site}/keys", text))["all"]
-    variables = {**readme["vars"], **readme["hosts"]["mail1"], "keyops_state_dir": f"{site}/receipts"}
+    (first_key,) = tutorial.read_blocks("README.md", "The first key", "yaml")
+    text = first_key + "".join(tutorial.read_blocks("README.md", "An archived key", "yaml"))
+    variables = yaml.safe_load(re.sub("/etc/keyops|/etc/nginx/tls|{{ lookup.*/fleet/vault", f"{site}/keys", text))
+    tls_key, mail_key = variables["keyops_keys"]
+    del tls_key["reload"], mail_key["issuer"]
+    variables.update(keyops_strict=True, keyops_state_dir=f"{site}/receipts")
     variables["keyops_issuer"] = {"authority": {"key": f"{site}/ca.key", "certificate": f"{site}/ca.pem", "days": 9}}
     variables["keyops_requester_key"] = f"{site}/keys/requester.key"
     variables["keyops_requester_certificate"] = f"{site}/keys/requester.pem"

@@ -22,6 +22,11 @@ def read_sections(page: str) -> dict[str, str]:
     return dict(zip(parts[::2], parts[1::2]))
 
 
+def read_blocks(page: str, section: str, language: str) -> list[str]:
+    """Return the code blocks of one language in a section."""
+    return re.findall(rf"```{language}\n(.*?)```", read_sections(page)[section], re.DOTALL)
+
+
 def create_clone(clone: Path) -> None:
     """Create a Git repository with the files of the checkout, committed or not."""
     listing = ["git", "-c", f"safe.directory={CHECKOUT}", "ls-files", "--cached", "--others", "--exclude-standard"]

@@ -1,0 +1,86 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The examples of the README, read from the page and run with a simulated nginx."""
+
+import os
+from pathlib import Path
+from unittest import mock
+
+import pytest
+import yaml
+from key_files.post_quantum_files import openssl
+from manual.tutorial import read_blocks
+from simulation import services
+from simulation.player import playbooks
+from simulation.player.runs import Run, Site
+
+pytestmark = pytest.mark.system
+
+
+class Reader:
+    """A reader with the host ``web1``, on which nginx is installed. All hosts share one directory as their ``/etc``."""
+
+    def __init__(self, world):
+        self.world = world
+        self.etc = world.directory / "etc"
+        (self.etc / "nginx").mkdir(parents=True)
+        self.certificate = self.etc / "nginx/tls/www.pem"
+        self.manager = world.add_host().manager
+        self.manager.write("nginx", services.Service(state="active"))
+        self.shared = {}
+        self.hosts = {}
+
+    def load(self, text):
+        return yaml.safe_load(text.replace(" /etc/", f" {self.etc}/"))
+
+    def write_host(self, name, text):
+        state = str(self.world.directory / f"state-{name}")
+        self.hosts[name] = {"keyops_state_dir": state, "simulated_services": str(self.manager.directory)}
+        self.hosts[name].update(self.load(text))
+
+    def run(self, playbook):
+        site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts)
+        with mock.patch.dict(os.environ, self.world.build_environment()):
+            outcome = playbooks.play(site, Run(playbook))
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def enable_site(self):
+        files = {"www": [str(self.certificate.with_suffix(".key")), str(self.certificate)]}
+        self.manager.write("nginx", services.Service(files))
+        assert self.manager.load("nginx", is_restart=True)
+
+    def verify_site(self, anchor, *options):
+        served = self.manager.get_served_path("www")
+        trust = ["-no_check_time", "-CAfile", anchor, "-untrusted", served]
+        usage = ["-purpose", "sslserver", "-verify_hostname", "www.example.com"]
+        assert openssl("verify", *trust, *usage, *options, served).endswith(b": OK\n")
+
+
+@pytest.fixture(name="reader")
+def _reader(simulation):
+    return Reader(simulation.world)
+
+
+def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
+    (first_key,) = read_blocks("README.md", "The first key", "yaml")
+    reader.write_host("web1", first_key)
+    reader.run("provision")
+    reader.enable_site()
+    reader.verify_site(reader.certificate, "-verify_ip", "192.0.2.7")
+    assert not reader.run("provision").changed
+    certificate = reader.certificate.read_bytes()
+
+    archived_key, shared = read_blocks("README.md", "An archived key", "yaml")
+    reader.write_host("web1", first_key + archived_key)
+    reader.shared = reader.load(shared)
+    # The player has no lookups; test_tutorial.py runs them.
+    reader.shared["keyops_vault"]["path"] = str(reader.world.vault_path)
+    reader.shared["keyops_recovery_groups"][0]["agents"] = reader.world.office.build_groups()[0]["agents"]
+    reader.run("provision")
+
+    assert "1 recoverable" in reader.run("status").screen
+    assert Path(reader.etc, "keyops/mail.csr").exists()
+    assert reader.certificate.read_bytes() == certificate
