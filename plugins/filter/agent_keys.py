@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: agent_keys
-short_description: Describe a recovery agent's keys in the format of keyops_keys
+short_description: "Internal: Describe a recovery agent's keys in the format of keyops_keys"
 version_added: 1.0.0
 description:
   - Returns an item for each key of a recovery agent, with the options for its CSR.

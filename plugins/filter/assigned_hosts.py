@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: assigned_hosts
-short_description: Group host names by the host whose tasks handle them
+short_description: "Internal: Group host names by the host whose tasks handle them"
 version_added: 1.1.0
 description:
   - The playbook C(retire_host) uses this filter. The controller handles the hosts that have left the inventory.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: by_issuer
-short_description: Group the certificates of a list like keyops_keys by issuer
+short_description: "Internal: Group the certificates of a list like keyops_keys by issuer"
 version_added: 1.0.0
 description:
   - Returns an item for each issuer, with the certificates that M(keyops.lifecycle.key_certificate) manages.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: ca_batches
-short_description: Combine the CSRs that the hosts of a play have for the same CA
+short_description: "Internal: Combine the CSRs that the hosts of a play have for the same CA"
 version_added: 1.0.0
 description:
   - The first host that waits for a CA submits the CSRs of all hosts.

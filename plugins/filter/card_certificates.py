@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: card_certificates
-short_description: List the keys on owners' smart cards with their certificates
+short_description: "Internal: List the keys on owners' smart cards with their certificates"
 version_added: 1.0.0
 description:
   - Returns the keys that are exported to smart cards, and those generated on the same cards, each with its certificate.

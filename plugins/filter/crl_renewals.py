@@ -7,7 +7,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: crl_renewals
-short_description: List the CAs whose CRL a task must renew, and choose the host that asks each
+short_description: "Internal: List the CAs whose CRL a task must renew, and choose the host that asks each"
 version_added: 1.1.0
 description:
   - Selects the CAs whose key is on a token or on another host. The result contains no secret.

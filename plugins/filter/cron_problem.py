@@ -11,7 +11,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: cron_problem
-short_description: Explain why cron would not run a schedule
+short_description: "Internal: Explain why cron would not run a schedule"
 version_added: 1.1.0
 description:
   - Checks the five time fields of C(crontab(5)), or one of V(@hourly), V(@daily), V(@weekly) and V(@monthly).

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: delivered_keys
-short_description: List the delivered keys to remove from a host, for private_key
+short_description: "Internal: List the delivered keys to remove from a host, for private_key"
 version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each exported key.

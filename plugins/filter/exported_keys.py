@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: exported_keys
-short_description: List the keys of a list like keyops_exports with their destinations
+short_description: "Internal: List the keys of a list like keyops_exports with their destinations"
 version_added: 1.0.0
 description:
   - Returns each key once, with all its export destinations.

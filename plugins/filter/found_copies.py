@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: found_copies
-short_description: Collect what the hosts have reported about stolen keys
+short_description: "Internal: Collect what the hosts have reported about stolen keys"
 version_added: 1.1.0
 description:
   - Reads the results of the playbook C(compromise).

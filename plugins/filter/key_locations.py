@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: key_locations
-short_description: List where the declared keys are, for key_archive
+short_description: "Internal: List where the declared keys are, for key_archive"
 version_added: 1.1.0
 description:
   - Returns the paths of the keys that may sign, so that a copy of one of them is not archived.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: keys_to_request
-short_description: List lost keys for recovery_request
+short_description: "Internal: List lost keys for recovery_request"
 version_added: 1.0.0
 description:
   - Returns an item for each lost key, with its key ID and the options of its location.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: merged_revocations
-short_description: Merge the revocation results of several issuers
+short_description: "Internal: Merge the revocation results of several issuers"
 version_added: 1.0.0
 description:
   - Returns one row for each distinct certificate. V(revoked) outranks V(failed), which outranks V(unknown).

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: output_problems
-short_description: Explain why reports cannot be written to directories
+short_description: "Internal: Explain why reports cannot be written to directories"
 version_added: 1.1.0
 description:
   - A directory must be set, and Ansible must not read its files as an inventory.

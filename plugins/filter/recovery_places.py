@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: recovery_places
-short_description: List the destination of each requested key, for key_recovery
+short_description: "Internal: List the destination of each requested key, for key_recovery"
 version_added: 1.0.0
 description:
   - Returns an item for each requested key that has a destination. This is the one in the recovery request or, failing

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: requests_by_owner
-short_description: Divide the keys to request by their owners
+short_description: "Internal: Divide the keys to request by their owners"
 version_added: 1.1.0
 description:
   - A recovery request names one owner. Returns an item for each request that is needed, and always at least one.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: retired_keys
-short_description: List the old keys that a rotation removes, for private_key
+short_description: "Internal: List the old keys that a rotation removes, for private_key"
 version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each old key that is due for removal.

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: revocation_offers
-short_description: Decide which certificates each issuer is asked to revoke
+short_description: "Internal: Decide which certificates each issuer is asked to revoke"
 version_added: 1.1.0
 description:
   - The playbooks C(compromise) and C(retire_host) use this filter. Its result contains the issuers' secrets.

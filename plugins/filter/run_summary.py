@@ -11,7 +11,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: run_summary
-short_description: Summarize what the roles did, by key
+short_description: "Internal: Summarize what the roles did, by key"
 version_added: 1.0.0
 description:
   - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.

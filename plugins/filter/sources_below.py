@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: sources_below
-short_description: Resolve the destinations of data_recovery sources against a directory
+short_description: "Internal: Resolve the destinations of data_recovery sources against a directory"
 version_added: 1.0.0
 description:
   - Returns the sources, with the directory prepended to each relative C(dest).

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: successor_keys
-short_description: Describe the successor keys of a rotation in the format of keyops_keys
+short_description: "Internal: Describe the successor keys of a rotation in the format of keyops_keys"
 version_added: 1.0.0
 description:
   - Returns an item for each key that is due or whose rotation has begun, with the same options as the current key.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: unknown_names
-short_description: List unknown names, each with its closest match
+short_description: "Internal: List unknown names, each with its closest match"
 version_added: 1.0.0
 description:
   - Returns text for an error message about mistyped hosts, paths or IDs.

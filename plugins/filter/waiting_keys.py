@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: waiting_keys
-short_description: Describe the keys that wait for an issuer's tasks in the format of keyops_keys
+short_description: "Internal: Describe the keys that wait for an issuer's tasks in the format of keyops_keys"
 version_added: 1.1.0
 description:
   - A successor and a staged key have other paths than their item. This filter returns an item with those paths for each

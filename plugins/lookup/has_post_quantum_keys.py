@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: has_post_quantum_keys
-short_description: Check whether a host declares ML-DSA or ML-KEM keys
+short_description: "Internal: Check whether a host declares ML-DSA or ML-KEM keys"
 version_added: 1.1.0
 author:
   - keyops.lifecycle maintainers (@keyops)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: playbook_program
-short_description: Find the program ansible-playbook on the controller
+short_description: "Internal: Find the program ansible-playbook on the controller"
 version_added: 1.1.0
 author:
   - keyops.lifecycle maintainers (@keyops)

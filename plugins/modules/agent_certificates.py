@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: agent_certificates
-short_description: Issue a recovery agent's certificates on the agent's own machine
+short_description: "Internal: Issue a recovery agent's certificates on the agent's own machine"
 version_added: 1.0.0
 description:
   - Issues a recovery agent's self-signed signing certificate, and the encryption and wrapping certificates, which are

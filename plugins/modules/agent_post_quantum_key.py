@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: agent_post_quantum_key
-short_description: Generate a recovery agent's ML-KEM key and certificate on the agent's own machine
+short_description: "Internal: Generate a recovery agent's ML-KEM key and certificate on the agent's own machine"
 version_added: 1.0.0
 description:
   - With the certificate in O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].post_quantum_certificate),

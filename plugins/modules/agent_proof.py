@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: agent_proof
-short_description: Prove that a recovery agent can still decrypt their shares
+short_description: "Internal: Prove that a recovery agent can still decrypt their shares"
 version_added: 1.0.0
 description:
   - Decrypts a sample of the agent's shares, verifies each against its archive record, and answers a challenge to the

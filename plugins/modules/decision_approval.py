@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: decision_approval
-short_description: Approve a decision about archived keys, as one of their agents
+short_description: "Internal: Approve a decision about archived keys, as one of their agents"
 version_added: 1.0.0
 description:
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. No share is decrypted.

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: decision_request
-short_description: Ask the agents of archived keys for a decision
+short_description: "Internal: Ask the agents of archived keys for a decision"
 version_added: 1.0.0
 description:
   - Requests the recovery agents' consent to destroy archived keys, or to release a hold on them. The decision takes

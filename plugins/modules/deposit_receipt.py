@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: deposit_receipt
-short_description: Verify and store an escrow agency's receipt for a deposit
+short_description: "Internal: Verify and store an escrow agency's receipt for a deposit"
 version_added: 1.0.0
 description:
   - Verifies an escrow agency's receipt and stores it in the vault. Returns the keys of the agency's group whose newest

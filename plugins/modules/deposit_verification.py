@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: deposit_verification
-short_description: Verify a deposit, and sign a receipt
+short_description: "Internal: Verify a deposit, and sign a receipt"
 version_added: 1.0.0
 description:
   - An escrow agency runs this on its own machine, without the owner's vault. It compares every object of the deposit

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: escrow_deposit
-short_description: Write a deposit for an escrow agency
+short_description: "Internal: Write a deposit for an escrow agency"
 version_added: 1.0.0
 description:
   - Writes a file with everything that one recovery group needs to recover keys if the organization that owns them no

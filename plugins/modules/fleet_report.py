@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: fleet_report
-short_description: Write the last audit as an HTML report, SARIF and Prometheus metrics
+short_description: "Internal: Write the last audit as an HTML report, SARIF and Prometheus metrics"
 version_added: 1.0.0
 description:
   - Runs on the controller only. It reads the result that M(keyops.lifecycle.fleet_audit) saved in O(audit_dir), and

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: freeze_lift
-short_description: Approve unfreezing an archived key, as one of its recovery agents
+short_description: "Internal: Approve unfreezing an archived key, as one of its recovery agents"
 version_added: 1.0.0
 description:
   - The archive of a key is frozen when there is evidence that the key signs. If that evidence is wrong, or the key's

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: handover_completion
-short_description: Complete the handover of a departing agent's shares to their successors
+short_description: "Internal: Complete the handover of a departing agent's shares to their successors"
 version_added: 1.0.0
 description:
   - Adds handed-over shares to the archive, because agents cannot create records or shares in the vault. Run it after

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: host_retirement
-short_description: Check that a host can be retired, and record its retirement
+short_description: "Internal: Check that a host can be retired, and record its retirement"
 version_added: 1.0.0
 description:
   - Fails unless the current agents can recover every decryption key of the host. Returns the keys to remove and the

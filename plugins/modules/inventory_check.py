@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: inventory_check
-short_description: Find mistakes in the variables of a play's hosts
+short_description: "Internal: Find mistakes in the variables of a play's hosts"
 version_added: 1.0.0
 description:
   - Warns about unknown variables with the prefix C(keyops_), and suggests the closest known name. Also warns about

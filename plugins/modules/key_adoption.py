@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_adoption
-short_description: Write a host's existing keys as keyops_keys, for review
+short_description: "Internal: Write a host's existing keys as keyops_keys, for review"
 version_added: 1.0.0
 description:
   - Runs on the controller only, once per host, so do not delegate it. It writes the proposals of

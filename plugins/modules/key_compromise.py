@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_compromise
-short_description: Ban compromised keys and report the remaining steps
+short_description: "Internal: Ban compromised keys and report the remaining steps"
 version_added: 1.0.0
 description:
   - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban

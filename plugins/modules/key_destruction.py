@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_destruction
-short_description: Destroy archived keys after their recovery agents have approved
+short_description: "Internal: Destroy archived keys after their recovery agents have approved"
 version_added: 1.0.0
 description:
   - Destroys sealed keys and shares, when a quorum of each key's agents has approved the decision. Records, the log, the

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_hold
-short_description: Place or release legal holds on archived keys
+short_description: "Internal: Place or release legal holds on archived keys"
 version_added: 1.0.0
 description:
   - A hold prevents the destruction of an archived key, for example during a lawsuit or an audit. One person can place a

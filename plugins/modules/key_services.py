@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: key_services
-short_description: Update copies of certificates, and report which services must reload their keys
+short_description: "Internal: Update copies of certificates, and report which services must reload their keys"
 version_added: 1.0.0
 description:
   - A key becomes pending when it or its certificate changes, by any means. It remains pending until its services are

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: provisioned_keys
-short_description: Generate, archive and certify the keys of a host in one task
+short_description: "Internal: Generate, archive and certify the keys of a host in one task"
 version_added: 1.0.0
 description:
   - Does the work of M(keyops.lifecycle.private_key), M(keyops.lifecycle.key_archive), M(keyops.lifecycle.csr) and

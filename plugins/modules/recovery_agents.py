@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: recovery_agents
-short_description: Converge the archive to the inventory's recovery groups
+short_description: "Internal: Converge the archive to the inventory's recovery groups"
 version_added: 1.0.0
 description:
   - Stores the agents' replies, compares all archive records with O(recovery_groups), completes the changes that have

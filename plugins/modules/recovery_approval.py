@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: recovery_approval
-short_description: Approve a recovery request by releasing an agent's shares
+short_description: "Internal: Approve a recovery request by releasing an agent's shares"
 version_added: 1.0.0
 description:
   - Runs on the agent's own machine, with C(connection=local); other connections are rejected. The agent's keys never

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: requester_certificate
-short_description: Certify the key that signs a host's recovery requests
+short_description: "Internal: Certify the key that signs a host's recovery requests"
 version_added: 1.0.0
 description:
   - Creates a self-signed certificate for the key, valid for one year. It is renewed 60 days before it expires, and when

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: rotated_keys
-short_description: Rotate the keys of a host that are due, in one task
+short_description: "Internal: Rotate the keys of a host that are due, in one task"
 version_added: 1.1.0
 description:
   - Plans each key as M(keyops.lifecycle.key_rotation_info) does, and executes the plan with the checks of

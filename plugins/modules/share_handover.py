@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_handover
-short_description: Hand over a recovery agent's shares to their successor
+short_description: "Internal: Hand over a recovery agent's shares to their successor"
 version_added: 1.0.0
 description:
   - A departing recovery agent hands over their shares of all archived keys to a successor. The successor can then take

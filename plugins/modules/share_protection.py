@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_protection
-short_description: Add the post-quantum layer to existing shares
+short_description: "Internal: Add the post-quantum layer to existing shares"
 version_added: 1.0.0
 description:
   - The shares of agents with a O(recovery_groups[].agents[].post_quantum_certificate) get the layer when a key is

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_repair
-short_description: Replace a recovery agent whose keys are lost, or reshare to a new group
+short_description: "Internal: Replace a recovery agent whose keys are lost, or reshare to a new group"
 version_added: 1.0.0
 description:
   - If an agent's keys are lost, a quorum of the other agents in the group reconstructs that agent's share of each key

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: share_takeover
-short_description: Take over the shares of a departing recovery agent
+short_description: "Internal: Take over the shares of a departing recovery agent"
 version_added: 1.0.0
 description:
   - The successor of a recovery agent decrypts the shares from M(keyops.lifecycle.share_handover), verifies each against

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_merge
-short_description: Merge agents' signed statements from a copy of the vault
+short_description: "Internal: Merge agents' signed statements from a copy of the vault"
 version_added: 1.0.0
 description:
   - Agents whose machines cannot reach the vault work with a copy of its file. This module adds the statements that they

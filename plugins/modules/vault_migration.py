@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_migration
-short_description: Migrate the entire content of a vault to another vault
+short_description: "Internal: Migrate the entire content of a vault to another vault"
 version_added: 1.0.0
 description:
   - Runs on the controller only. Copies every object of O(source) to O(destination), compares all of them, and continues

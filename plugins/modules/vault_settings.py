@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: vault_settings
-short_description: Configure a vault server for the archive
+short_description: "Internal: Configure a vault server for the archive"
 version_added: 1.0.0
 description:
   - Runs on the controller only. Reads each setting, compares the given fields with what the server has, and writes

@@ -45,6 +45,12 @@ def test_tables_are_those_of_the_code(page: str) -> None:
     assert page_tables.update_page(page, text) == text, remedy
 
 
+def test_exactly_the_internal_plugins_are_marked() -> None:
+    public, internal = (CHECKOUT / page_tables.MODULES_PAGE).read_text().split("## Internal plugins\n")
+    assert "| Internal: " not in public
+    assert set(re.findall(r"^\| `\w+` \| (\S+)", internal, re.MULTILINE)) == {"Internal:"}
+
+
 @pytest.mark.parametrize("role", page_tables.ROLES)
 def test_the_example_of_a_role_sets_its_required_variables_and_no_unknown_ones(role: str) -> None:
     example = (CHECKOUT / "roles" / role / "README.md").read_text().split("```yaml\n")[1].split("```")[0]
