@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
     Outcome,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk, report_verdict
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
     WIDTH,
     draw_charts,
@@ -82,6 +82,7 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
     return _load_template().render(
         audit=audit,
         title=title,
+        verdict=report_verdict.assess(audit),
         status=status_sections,
         charts=charts,
         chart_width=WIDTH,

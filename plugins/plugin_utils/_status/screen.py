@@ -75,7 +75,7 @@ _AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
 def list_sections(status: Status) -> list[Section]:
-    """Return the summary of a vault's status as labelled sections of text."""
+    """Return the summary of a vault's status as labelled sections of text, without those that would be empty."""
     drill = status["drill"]
     agents = sorted(status["agents"], key=lambda row: _AGENT_STATE_ORDER.index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
@@ -96,13 +96,12 @@ def list_sections(status: Status) -> list[Section]:
         **certificate_sections,
         "NOT REVOKED": _truncate([f"certificates of {owner}, who has left" for owner in departed]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
-        "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]])
-        or ["none open"],
-        "Decisions": _truncate([_format_decision(row) for row in status["decisions"]]) or ["none open"],
+        "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]]),
+        "Decisions": _truncate([_format_decision(row) for row in status["decisions"]]),
         "Letters": _truncate([mailbox.format_status_line(row) for row in letters], _MAX_AGENTS),
-        "Holds": _format_tally(status["holds"], "{keys}: {text}") or ["none"],
-        "Freezes": _format_tally(status["freezes"], "{keys}: {text}") or ["none"],
-        "Deposits": _truncate([_format_deposit(row) for row in status["deposits"]]) or ["none"],
+        "Holds": _format_tally(status["holds"], "{keys}: {text}"),
+        "Freezes": _format_tally(status["freezes"], "{keys}: {text}"),
+        "Deposits": _truncate([_format_deposit(row) for row in status["deposits"]]),
         "Last drill": [_format_drill(drill) if drill else "never"],
         "Problems": _truncate(status["problems"]),
         "Next": _format_next_steps(status["next"]),
@@ -148,7 +147,7 @@ def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
     counts = summary["counts"]
     parts = [f"{counts[state]} {state}" for state in certificate_states.STATES if counts[state]]
     if not parts:
-        return ["none recorded; the playbooks provision and rotate record them"]
+        return []
 
     lines = [f"{', '.join(parts)}, as runs last saw them"]
     hosts = summary["unrecorded_hosts"]

@@ -18,7 +18,8 @@ from auditing import report_data
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import audit_report
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files, report_verdict
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import draw_charts
 
 
@@ -90,6 +91,33 @@ def test_page_names_its_parts_for_everybody(outcome) -> None:
     assert reader.elements.count("caption") == reader.elements.count("table")
     assert reader.elements.count("th") == len(re.findall(r'<th scope="col"', text))
     assert text.count('role="img" aria-label=') == reader.elements.count("svg") == 4
+
+
+def test_the_page_starts_with_its_verdict_and_findings(outcome) -> None:
+    text = audit_report({**outcome[0], "policy": None, "vault": None}, "page")
+    assert re.findall(r'<section id="(\w+)"', text)[:3] == ["verdict", "findings", "overview"]
+    assert "Action required" in text and "Hosts audited: 4 of 5." in text
+    assert not re.search("<(dd|b)>none", text)
+
+
+@pytest.mark.parametrize(
+    ("severity", "counts", "members", "expected"),
+    [
+        (None, {}, {}, ("clean", "No findings")),
+        (None, {"accepted": 1}, {}, ("clean", "No open findings")),
+        (None, {"hosts_audited": 1}, {}, ("review", "Incomplete audit")),
+        (None, {}, {"limit": "web1"}, ("review", "Incomplete audit")),
+        (None, {}, {"status": {"counts": {"not_recoverable": 1}}}, ("urgent", "Action required")),
+        ("medium", {}, {}, ("review", "Findings to review")),
+        ("high", {}, {}, ("urgent", "Action required")),
+        ("critical", {}, {}, ("urgent", "Action required")),
+    ],
+)
+def test_the_verdict_is_clean_only_if_nothing_is_open(severity, counts, members, expected) -> None:
+    findings = {name: int(name == severity) for name in SEVERITIES}
+    summary = {"hosts": 2, "hosts_audited": 2, "accepted": 0, "findings": findings, **counts}
+    verdict = report_verdict.assess({"summary": summary, **members})
+    assert (verdict.level, verdict.headline) == expected
 
 
 def test_charts_count_what_is_there(outcome) -> None:

@@ -61,6 +61,13 @@ def move_clock(monkeypatch, **period):
     monkeypatch.setattr(times, "now", lambda: later)
 
 
+def test_lines_with_nothing_to_report_are_omitted(firm):
+    result = firm.read_status()
+    labels = [line[:17].strip() for line in result["lines"] if not line.startswith(" ")]
+    assert labels == ["Vault", "Archived keys", "At risk", "Agents", "Last drill", "Next"]
+    assert result["status"]["requests"] == result["status"]["holds"] == []
+
+
 def test_risks_follow_proofs_and_margin(firm, monkeypatch):
     assert (read_row(firm)["margin"], read_row(firm)["risks"]) == (1, ["unproven"])
     prove(firm, "anna", "ben")
