@@ -9,5 +9,5 @@
       {{ (ansible_play_hosts_all
           if __keyops_in_lockstep | default(lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is not search('free|host_pinned'))
           else [inventory_hostname])
-         | keyops.lifecycle.run_summary(hostvars, __keyops_summarized, ansible_check_mode) }}
+         | keyops.lifecycle.run_summary(hostvars, __keyops_summarized, ansible_check_mode, explain=true) }}
   run_once: true

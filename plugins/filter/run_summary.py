@@ -4,7 +4,8 @@
 
 """Summarize what the roles did, by key.
 
-Only key references, key IDs and outcomes are read, so no option and no secret can reach the summary.
+Only key references, key IDs, outcomes and error messages are read, so no option and no secret can reach the summary.
+A host can choose these texts, so their control characters are escaped.
 """
 
 from __future__ import annotations
@@ -37,6 +38,11 @@ options:
     description: Whether the results are predictions.
     type: bool
     default: false
+  explain:
+    description: Whether the line of each failure is followed by indented lines with its cause and remedy.
+    type: bool
+    default: false
+    version_added: 1.2.0
 """
 
 EXAMPLES = r"""
@@ -54,11 +60,14 @@ _value:
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import failure_lines
 
 _SHOWN = 10
 _DISK_ACTIONS = {
@@ -70,6 +79,14 @@ _DISK_ACTIONS = {
 _DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked": "NOT checked"}
 #: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
+#: By step, the results whose failure its reader can miss: those of helper tasks, and those that a role fails for later.
+_OTHER_RESULTS = {
+    "provision": ("__keyops_provisioned", "__keyops_initialized_tokens"),
+    "archive": ("__keyops_archived",),
+    "deliver": ("__keyops_exported",),
+    "request": ("__keyops_selected", "__keyops_requester_found", "__keyops_requester_certified"),
+    "recover": ("__keyops_known", "__keyops_requested"),
+}
 
 
 @dataclass(frozen=True)
@@ -79,32 +96,70 @@ class _Outcome:
     row: Mapping[str, Any]
     text: str
     undone: bool = False
+    error: ErrorRow | None = None
 
 
 def run_summary(
-    hosts: Iterable[str], hostvars: Mapping[str, Any], steps: Iterable[str], check_mode: bool = False
+    hosts: Iterable[str],
+    hostvars: Mapping[str, Any],
+    steps: Sequence[str],
+    check_mode: bool = False,
+    explain: bool = False,
 ) -> list[str]:
     """Return lines that tell what a playbook run did to each key, from the results registered in ``hostvars``.
 
     Keys with problems come first. After ten keys, one line counts the rest. ``steps`` names the work to report, such as
-    ``provision`` or ``rotate``.
+    ``provision`` or ``rotate``. With ``explain``, indented lines give the cause and remedy of each failure.
     """
     readers = [_STEPS[step] for step in steps]
     keys: dict[tuple[str, str], list[_Outcome]] = {}
     for host in hosts:
         variables = hostvars[host]
+        outcomes: list[_Outcome] = []
         for read in readers:
-            for outcome in read(variables, check_mode):
-                key = outcome.row.get("key") or outcome.row.get("key_id") or ""
-                keys.setdefault((host, key), []).append(outcome)
+            outcomes += read(variables, check_mode)
+        if explain:
+            outcomes += _read_other_failures(variables, steps)
+            if not any(outcome.error for outcome in outcomes):
+                outcomes += _read_last_failure(variables, steps)
+        for outcome in outcomes:
+            key = outcome.row.get("key") or outcome.row.get("key_id") or ""
+            keys.setdefault((host, key), []).append(outcome)
 
     ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
-    lines = [_format_key_line(host, keys[host, key], check_mode) for host, key in ordered[:_SHOWN]]
+    shown = {name: keys[name] for name in ordered[:_SHOWN]}
+    if explain:
+        lines = _format_explained(shown, check_mode)
+    else:
+        lines = [_format_key_line(host, outcomes, check_mode) for (host, _key), outcomes in shown.items()]
     if len(ordered) > _SHOWN:
         lines.append(f"and {len(ordered) - _SHOWN} more")
     if not lines:
         return ["No key would be changed." if check_mode else "No key was changed."]
     return lines
+
+
+def _format_explained(keys: Mapping[tuple[str, str], list[_Outcome]], check_mode: bool) -> list[str]:
+    """Return the line of each host and key, followed by the messages that no other line of that host includes."""
+    errors = {}
+    for name, outcomes in keys.items():
+        errors[name] = [outcome.error for outcome in outcomes if outcome.error and outcome.error["message"]]
+
+    lines = []
+    for (host, key), own_errors in failure_lines.drop_repeated(errors).items():
+        outcomes = keys[host, key]
+        if own_errors:  # the explanation ends with the classes
+            outcomes = [_remove_class(outcome) for outcome in outcomes]
+        lines.append(_format_key_line(host, outcomes, check_mode))
+        lines += failure_lines.format_errors(own_errors)
+    return lines
+
+
+def _remove_class(outcome: _Outcome) -> _Outcome:
+    """Return an outcome whose text does not end with the class of its error."""
+    if outcome.error is None:
+        return outcome
+    return replace(outcome, text=outcome.text.removesuffix(f" ({outcome.error['class'] or 'see above'})"))
 
 
 def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> str:
@@ -120,7 +175,7 @@ def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> s
         if text not in texts:
             texts.append(text)
     names = [name for name in (host, outcomes[0].row.get("key"), key_id) if name]
-    return f"{' '.join(names)}: {', '.join(texts)}"
+    return escape_controls(f"{' '.join(names)}: {', '.join(texts)}")
 
 
 def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
@@ -139,7 +194,7 @@ def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Ite
         if "lost" in (row.get("action"), row.get("state")):
             yield _Outcome(row, "LOST", True)
         elif row.get("refusal"):
-            yield _Outcome(row, f"NOT {verb} ({row['refusal']['class']})", True)
+            yield _Outcome(row, f"NOT {verb} ({row['refusal']['class']})", True, row["refusal"])
         elif row.get("changed"):
             yield _Outcome(row, verb or row["action"])
 
@@ -148,9 +203,55 @@ def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]
     """Yield an entry for the run summary if the task that registered ``name`` failed or could not reach the host."""
     result = variables.get(name, {})
     if result.get("unreachable"):
-        yield _Outcome({}, "UNREACHABLE", True)
+        yield _Outcome({}, "UNREACHABLE", True, _read_error(result))
     elif result.get("failed"):
-        yield _Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True)
+        yield _describe_failure(result)
+
+
+def _describe_failure(result: Mapping[str, Any]) -> _Outcome:
+    """Return the entry for a task that has failed as a whole."""
+    return _Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True, _read_error(result))
+
+
+def _read_error(result: Mapping[str, Any]) -> ErrorRow:
+    """Return the class and message of a failed result. Either is empty if the result lacks it."""
+    return {"class": str(result.get("error_class") or ""), "message": str(result.get("msg") or "")}
+
+
+def _read_other_failures(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
+    """Yield the failures that the readers of these steps leave out. Some may repeat what those have yielded."""
+    for step in steps:
+        for name in _OTHER_RESULTS.get(step, ()):
+            result = variables.get(name, {})
+            if result.get("failed") or result.get("error_class"):
+                yield _describe_failure(result)
+    if "provision" in steps:
+        yield from _read_late_provision_failures(variables)
+
+
+def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[_Outcome]:
+    """Yield the failures of the issuers and services that the role provision calls after its main task."""
+    waiting = variables.get("__keyops_provisioned", {}).get("certified", {}).get("waiting", ())
+    problems = variables.get("__keyops_certify_problems", {})
+    for row in waiting:
+        if row["key"] in problems:
+            key = row.get("declared_key", row["key"])
+            yield _Outcome({"key": key}, "FAILED", True, {"class": "", "message": problems[row["key"]]})
+
+    errors = variables.get("__keyops_services", {}).get("notification", {}).get("errors", {})
+    for key, error in errors.items():
+        yield _Outcome({"key": key}, f"NOT confirmed in service ({error['class']})", True, error)
+    if not errors:
+        yield from _read_failure(variables, "__keyops_services")
+
+
+def _read_last_failure(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
+    """Yield the failure that ends a host's rotation or batch. It joins the keys' messages if those have any."""
+    rotation = variables.get("keyops_rotation", {})
+    if "rotate" in steps and rotation.get("error_class"):
+        yield _describe_failure(rotation)
+    elif variables.get("__keyops_batch_failure"):
+        yield _describe_failure({"msg": variables["__keyops_batch_failure"]})
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
@@ -178,9 +279,9 @@ def _read_disks(rows: Iterable[Mapping[str, Any]]) -> Iterator[_Outcome]:
         if row["changed"]:
             yield _Outcome(row, _DISK_ACTIONS[row["action"]])
         if row["state"] in _DISK_PROBLEMS:
-            yield _Outcome(row, _DISK_PROBLEMS[row["state"]], True)
+            yield _Outcome(row, _DISK_PROBLEMS[row["state"]], True, row["error"])
         elif row["error"]:
-            yield _Outcome(row, f"FAILED ({row['error']['class']})", True)
+            yield _Outcome(row, f"FAILED ({row['error']['class']})", True, row["error"])
 
 
 def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
@@ -218,11 +319,11 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_O
             yield _Outcome(row, "renewed")
         elif outcome.get("error") and outcome["key_id"]:
             text = f"switched, but NOT confirmed in service ({outcome['error']['class']})"
-            yield _Outcome({"key": key, "key_id": outcome["key_id"]}, text, True)
+            yield _Outcome({"key": key, "key_id": outcome["key_id"]}, text, True, outcome["error"])
         elif outcome.get("outcome") != "delivered":
             problem = _describe_unrotated(row, outcome)
             if problem:
-                yield _Outcome(row, problem, True)
+                yield _Outcome(row, problem, True, outcome.get("error"))
 
 
 def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> str | None:

@@ -174,7 +174,7 @@ def _replace_hsm(reader: Reader) -> None:
 
     outcome = reader.play(_parse_command(reader.read_blocks(section, "console")[0]))
     assert not outcome.succeeded
-    assert "FAILED (KeyLost)" in outcome.screen
+    assert "Error class: KeyLost" in outcome.screen
     assert "so a new key is generated" in outcome.screen
     served = _read_certified_key(reader.host.manager.get_served_path("www"))
     assert reader.read_keys() == {"www": served}

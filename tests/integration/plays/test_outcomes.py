@@ -45,7 +45,7 @@ def test_a_host_that_fails_halfway_shows_its_changes(site: Site) -> None:
     site.item["request"] = {"path": str(site.key / "mail.csr"), "subject": "CN=mail"}
     printed = site.play("provision", 2)
     assert f"mail1 {site.key} {key_id(site.key)[:16]}: created, archived" in printed
-    assert "mail1: FAILED" in printed
+    assert re.search(r'"mail1: FAILED",\n( +"  .*\n)+ +"  Error class: ', printed), printed
     assert parse_changed_counts(printed, site.host) == [1]
 
 
@@ -96,7 +96,7 @@ def test_each_owners_keys_are_restored_as_soon_as_they_are_approved(site: Site) 
 
     printed = site.play("restore_host", 2, keyops_keys=items)
     assert f"{key_ids['bob'][:16]}: recovered" in printed
-    assert "FAILED (QuorumNotReached)" in printed and "Request ID" not in printed
+    assert "Error class: QuorumNotReached" in printed and "Request ID" not in printed
     assert key_id(site.host.folder / "bob.key") == key_ids["bob"]
     assert not (site.host.folder / "alice.key").exists()
 

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
 
 
@@ -39,3 +41,67 @@ def test_a_staged_key_counts_as_certified_under_its_final_path() -> None:
     }
     variables = {"__keyops_provisioned": {"certified": certified}, "__keyops_certified": ["/staged"]}
     assert run_summary(["h"], {"h": variables}, ["provision"]) == ["h /final: certified"]
+
+
+def explain(step: str, **variables: object) -> list[str]:
+    return run_summary(["h"], {"h": variables}, [step], explain=True)
+
+
+def test_a_failure_is_explained_once_and_only_on_request() -> None:
+    message = "key 12ab... is gone (a; b); restore it. Run: ansible-playbook -i hosts.yml keyops.lifecycle.request"
+    failure = {"failed": True, "error_class": "OptionError", "msg": message}
+    result = {**failure, "generated": {**failure, "msg": message[:20]}}
+    result["requested"] = {"failed": True, "error_class": "OptionError"}
+    assert explain("provision", __keyops_provisioned=result) == [
+        "h: FAILED",
+        "  key 12ab... is gone (a; b);",
+        "  restore it.",
+        "  Run:",
+        "    ansible-playbook -i hosts.yml keyops.lifecycle.request",
+        "  Error class: OptionError",
+    ]
+    assert run_summary(["h"], {"h": {"__keyops_provisioned": result}}, ["provision"]) == ["h: FAILED (OptionError)"]
+
+
+def test_each_key_of_a_rotation_has_its_own_cause() -> None:
+    outcomes = {}
+    for key, message in (("/a", "start nginx"), ("/b", "start nginx"), ("/c", "start postfix")):
+        outcomes[key] = {"outcome": "failed", "key_id": None, "error": {"class": "ServiceError", "message": message}}
+    rotation = {"removed": [], "results": [{"key": key, "state": "due"} for key in outcomes], "outcomes": outcomes}
+    assert explain("rotate", keyops_rotation=rotation, __keyops_batch_failure="start nginx. start postfix") == [
+        *("h /a: NOT rotated", "  start nginx", "  Error class: ServiceError"),
+        "h /b: NOT rotated (ServiceError)",
+        *("h /c: NOT rotated", "  start postfix", "  Error class: ServiceError"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("step", "variables"),
+    [
+        ("archive", {"__keyops_archived": {"failed": False, "error_class": "KeyLost", "msg": "why"}}),
+        ("archive", {"__keyops_archived": {"unreachable": True, "msg": "why"}}),
+        ("recover", {"__keyops_requested": {"failed": True, "msg": "why"}}),
+        ("provision", {"__keyops_batch_failure": "why"}),
+        ("provision", {"__keyops_services": {"notification": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
+        (
+            "provision",
+            {
+                "__keyops_provisioned": {"certified": {"waiting": [{"key": "/staged", "declared_key": "/a"}]}},
+                "__keyops_certify_problems": {"/staged": "why"},
+            },
+        ),
+        (
+            "rotate",
+            {"keyops_rotation": {"removed": [], "results": [], "outcomes": {}, "error_class": "E", "msg": "why"}},
+        ),
+    ],
+)
+def test_failures_outside_the_results_of_keys_are_explained(step: str, variables: dict) -> None:
+    assert explain(step, **variables)[1] == "  why"
+
+
+def test_a_hosts_message_is_escaped_indented_and_bounded() -> None:
+    message = "\x1b[2J\nother /a: created\u202e. " + "Filler. " * 9000 + "x" * 9000 + ". The remedy"
+    lines = explain("archive", __keyops_archived={"failed": True, "error_class": "A\x1b", "msg": message})
+    assert lines[0] == "h: FAILED" and lines[-2] == "  The remedy" and len(lines) < 30
+    assert all(line.startswith("  ") and line.isprintable() and len(line) < 2100 for line in lines[1:])
