@@ -23,7 +23,7 @@ options:
         type: str
         required: true
       path:
-        description: Absolute path of the CSR. The parent directory must exist.
+        description: Absolute path of the CSR. Its directory is created if it is missing.
         type: path
         required: true
       usage:

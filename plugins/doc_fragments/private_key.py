@@ -23,7 +23,7 @@ options:
           - A URI specifies the library (C(module-path)), the token (C(token) or C(serial)) and the key's label
             (C(object)). It may also specify a PIN file (C(pin-source=file:/path)) and the object ID of a new key
             (C(id), by default the first 20 bytes of the key ID). A URI that contains the PIN itself is rejected.
-          - The parent directory of a key file is created if it is missing, but higher directories are not.
+          - The missing directories of a new key file are created with mode V(0711). The top-level one must exist.
           - Keys on tokens require the python-pkcs11 library. Labels must be unique.
         type: str
         required: true

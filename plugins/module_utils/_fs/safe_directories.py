@@ -20,7 +20,7 @@ import re
 import secrets
 import stat
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
@@ -227,8 +227,13 @@ def _check_and_read_link(
     return os.readlink(name, dir_fd=directory)
 
 
-def check_writable(path: str) -> None:
-    """Raise FileError unless this process can write to the directory or, if that is missing, to its parent."""
+def check_writable(path: str, created: Collection[str] = ()) -> None:
+    """Raise FileError unless this process can write to the directory or, if that is missing, to its parent.
+
+    ``created`` has missing directories that will be created first, as ``list_missing_parents`` returns them.
+    """
+    while os.path.dirname(path) in created:
+        path = os.path.dirname(path)
     if not os.path.lexists(path):
         path = os.path.dirname(path)
     if not os.path.lexists(path):
@@ -254,6 +259,26 @@ def create_if_missing(path: str) -> None:
     """
     if not os.path.lexists(path):
         _create_directory(os.path.dirname(path), os.path.basename(path), 0o711)
+
+
+def list_missing_parents(file: str) -> list[str]:
+    """Return the directories to create for a new key's file, from the outermost to the innermost.
+
+    No tree is begun in the root directory: a missing ``/ect`` or ``/data`` is a mistyped path or an unmounted file
+    system.
+    """
+    missing: list[str] = []
+    path = os.path.dirname(os.path.normpath(file))
+    while os.path.isabs(path) and not os.path.lexists(path):
+        missing.insert(0, path)
+        path = os.path.dirname(path)
+    return missing if path.strip("/") else []
+
+
+def create_missing_parents(file: str) -> None:
+    """Create the directories that ``list_missing_parents`` returns, each as ``create_if_missing`` does."""
+    for path in list_missing_parents(file):
+        create_if_missing(path)
 
 
 def create_with_parents(path: str, mode: int) -> None:

@@ -22,7 +22,7 @@ import hashlib
 import os
 import pwd
 import stat
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import TypedDict
 
@@ -201,11 +201,14 @@ def remove_abandoned_files(path: str) -> None:
         safe_directories.remove_abandoned_files(directory)
 
 
-def check_target(path: str, owner: str | None = None, group: str | None = None) -> None:
-    """Raise FileError unless a file with this owner and group can be written at the path. Nothing is changed."""
+def check_target(path: str, owner: str | None = None, group: str | None = None, created: Collection[str] = ()) -> None:
+    """Raise FileError unless a file with this owner and group can be written at the path. Nothing is changed.
+
+    ``created`` has missing directories that will be created first.
+    """
     uid, gid = file_owners.find_owner_ids(owner, group)
     file_owners.check_may_chown(uid, gid)
-    safe_directories.check_writable(os.path.dirname(path))
+    safe_directories.check_writable(os.path.dirname(path), created)
     # Only for root: other users can replace a file to which they may not write.
     if os.geteuid() == 0 and os.path.isfile(path) and not os.access(path, os.W_OK):
         raise safe_directories.explain_denied(path)

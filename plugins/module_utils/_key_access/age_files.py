@@ -60,12 +60,12 @@ class IdentityFile:
                 warnings.append(f"{self.path}: age refuses the spaces in line {line.number}; remove them")
         return warnings
 
-    def check_writable(self, owner: str | None = None, group: str | None = None) -> None:
-        """Raise FileError unless the file can be created or replaced."""
+    def check_writable(self, owner: str | None = None, group: str | None = None, created: Sequence[str] = ()) -> None:
+        """Raise FileError unless the file can be written once the directories ``created`` exist."""
         if os.path.islink(self.path):
             remedy = offer("give the path of the file itself", "correct")
             raise FileError(f"{self.path}: it is a symbolic link, which is never written through; {remedy}")
-        safe_files.check_target(self.path, owner, group)
+        safe_files.check_target(self.path, owner, group, created)
 
     def add(self, first: Sequence[PrivateKey], last: Sequence[PrivateKey], protection: safe_files.Protection) -> None:
         """Write the file with further identities at its top and its end; raise FileError if it has changed."""

@@ -10,12 +10,12 @@ import os
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
 def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
@@ -25,15 +25,16 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
         return []
 
     lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in checks])
-    # Generating a key creates its directory, which may be the parent of another file's directory.
-    key_directories = {os.path.dirname(check["key"]) for check in missing}
+    created: set[str] = set()
+    for check in missing:
+        created.update(new_directories.list_missing(check["key"], check["request"]))
     held = []
     for check in missing:
         if check["key"] in lost:
             continue
         problem: ErrorRow | None = None
         try:
-            _check_targets(check, key_directories)
+            _check_targets(check, created)
         except FileError as error:
             problem = {"class": type(error).__name__, "message": str(error)}
         if problem or check["hold"]:
@@ -43,21 +44,20 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
 
 def _is_missing(check: NewKeyCheck) -> bool:
     """Return whether the key has yet to be generated. A key without a file counts as missing until it has a CSR."""
-    path = KeyLocation.parse(check["key"]).file or check["request"]
-    return not os.path.lexists(path)
+    return not os.path.lexists(new_directories.get_first_file(check["key"], check["request"]))
 
 
-def _check_targets(check: NewKeyCheck, key_directories: set[str]) -> None:
+def _check_targets(check: NewKeyCheck, created: set[str]) -> None:
     """Raise FileError if the key's CSR or certificate could not be written. Their modules refuse relative paths."""
     for path in (check["request"], check["certificate"]):
-        directory = os.path.dirname(path)
-        if os.path.isabs(path) and os.path.dirname(directory) not in key_directories:
-            safe_files.check_target(path)
+        if os.path.isabs(path):
+            safe_files.check_target(os.path.normpath(path), created=created)
 
 
 def create_directories(paths: Sequence[str]) -> None:
-    """Create each ``rotation_dir`` that is missing, so that a key can be staged in a subdirectory of it."""
+    """Create the missing directories of keys to stage: the ``rotation_dir``, and the final one, where a CSR may go."""
     for path in paths:
+        safe_directories.create_missing_parents(path)
         safe_directories.create_if_missing(path)
 
 

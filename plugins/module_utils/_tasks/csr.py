@@ -24,6 +24,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -31,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -212,7 +213,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
     if existing_content and key.accepts_csr(existing_content, content):
         content = existing_content
     else:
-        safe_files.check_target(path, item["owner"], item["group"])
+        safe_files.check_target(path, item["owner"], item["group"], new_directories.list_missing(item["key"], path))
         csr_warning = None if statement else key.check_new_csr(content)
         if csr_warning:
             warnings.append(f"{item['key']}: {csr_warning}")
@@ -281,6 +282,7 @@ def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
         safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
     ]
     for plan in to_sign:
+        safe_directories.create_missing_parents(new_directories.get_first_file(plan.item["key"], plan.path))
         if plan.key and plan.existing and plan.existing_content and plan.statement is None:
             plan.key.preserve_csr(plan.existing.content)
     if files:

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
     installed_certificates,
+    new_directories,
     refused_certificates,
     uninstalled_certificates,
 )
@@ -286,7 +287,7 @@ def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | Non
     """Return why a new certificate could not be installed for this item, or None if it could."""
     path = item["certificate"]
     try:
-        safe_files.check_target(path)
+        safe_files.check_target(path, created=new_directories.list_missing(item["key"] or "", item["path"]))
         existing = safe_files.read_existing(path)  # refuses a symbolic link, as the installation does
         if existing and key_bundles.is_requested(item):
             with path_in_errors(path):

@@ -33,7 +33,7 @@ def list_required(
         if key.get("usage") not in required or key.get("state", "present") != "present":
             continue
         if not (recovery_groups and typed.is_archived(key)):
-            selected.append(short_form.expand(item))
+            selected.append(dict(short_form.expand(item)))
     return selected
 
 

@@ -255,7 +255,8 @@ def _provision_around(
     host.exclude_keys(errors)
     for staged_path in to_stage.values():  # its certificate is new, and its path is not the final one
         host.next_request["certificates"].pop(staged_path, None)
-    host.next_request["directories"] = sorted({os.path.dirname(os.path.dirname(path)) for path in to_stage.values()})
+    rotation_dirs = {os.path.dirname(os.path.dirname(path)) for path in to_stage.values()}
+    host.next_request["directories"] = sorted(rotation_dirs.union(map(os.path.dirname, to_stage)))
     outcome = run_steps(task, host, _MISTAKES)
     first_certificates.explain_moved_keys(outcome, to_stage.values())
     first_certificates.explain_outdated_keys(outcome, to_stage.values())

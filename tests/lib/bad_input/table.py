@@ -380,7 +380,7 @@ KEY_FILES = [
         ("other.key", "regenerate"),
         lambda b: b.private_key(key=b.path("other.key"), usage="signature"),
     ),
-    Row("no such folder", "FileMissing", ("create",), lambda b: b.private_key(key=b.path("no/such/new.key"))),
+    Row("no such folder", "FileMissing", ("create",), lambda b: b.private_key(key="/no/such/new.key")),
     Row("a folder for everybody", "FileError", ("chmod o-w",), Bench.private_key, lambda b: b.folder.chmod(0o777)),
     Row(
         "a read-only disk",

@@ -16,7 +16,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
     AppliedDecision,
     ExistingKey,
@@ -118,7 +118,7 @@ class AgeStorage(FileStorage):
         if decision.action == "remove":
             file.check_writable()
         elif decision.action != "keep":
-            file.check_writable(spec.owner, spec.group)
+            file.check_writable(spec.owner, spec.group, safe_directories.list_missing_parents(file.path))
 
     def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
         """Remove identities, with one write for each file, and then generate identities and set modes and owners."""
@@ -148,6 +148,7 @@ class AgeStorage(FileStorage):
         file = self._get_file(spec)
         if decision.action == "create":
             protection = choose_next_protection(file.file, spec.mode, spec.owner, spec.group)
+            safe_directories.create_missing_parents(file.path)
             file.add([age.build_key(os.urandom(32))], [], protection)
         elif file.file:
             safe_files.set_attributes(file.file, spec.mode, spec.owner, spec.group)

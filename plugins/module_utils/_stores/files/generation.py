@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import list_differences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
@@ -241,6 +241,8 @@ class _GeneratedKey:
 
 def _create_files(new_keys: Sequence[_GeneratedKey]) -> list[_GeneratedKey]:
     """Create the key files, and return the keys whose path another process has taken first."""
+    for new in new_keys:
+        safe_directories.create_missing_parents(new.file.path)
     were_created = safe_files.write_new([new.file for new in new_keys])
     return [new for new, was_created in zip(new_keys, were_created) if not was_created]
 
@@ -303,7 +305,7 @@ def _check_file_change(decision: PlannedAction) -> None:
     if decision.action == "remove":
         safe_files.check_target(spec.path)
     else:
-        safe_files.check_target(spec.path, spec.owner, spec.group)
+        safe_files.check_target(spec.path, spec.owner, spec.group, safe_directories.list_missing_parents(spec.path))
     if _must_hold_only_key(decision):
         key_file.check_only_key(decision.required_key.required_file.content)
 

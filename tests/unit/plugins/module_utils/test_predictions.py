@@ -14,7 +14,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import directory_certificates
 
 MISSING: dict[str, Callable[[str], object]] = {
@@ -36,6 +36,16 @@ def test_what_comes_later(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyP
         MISSING[name](str(tmp_path))
     (warning,) = _predictions.list_warnings()
     assert "create it first" in warning
+
+
+def test_the_directories_of_a_new_key_need_no_earlier_task(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(_predictions._state, "warnings", {})
+    created = safe_directories.list_missing_parents(f"{tmp_path}/a/b/c.key")
+    assert created == [f"{tmp_path}/a", f"{tmp_path}/a/b"]
+    for name in ("a/b/c.key", "a/certs/c.pem"):
+        safe_files.check_target(f"{tmp_path}/{name}", created=created)
+    assert _predictions.list_warnings() == []
+    assert safe_directories.list_missing_parents("/no-such-mount/tls/c.key") == []
 
 
 def test_what_is_in_the_way_stays_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -214,6 +214,41 @@ def test_provisioning_generates_no_key_whose_certificate_it_could_not_store(site
     assert (site.list_files(), site.count_issued()) == (["good.csr", "good.key", "good.pem"], 1)
 
 
+@pytest.mark.system
+def test_a_short_item_gets_its_directories_its_certificate_and_a_successor(site):
+    top = site.host.folder / "app"
+    certificate = top / "certs" / "www.pem"
+    item = {"key": str(top / "tls" / "private" / "www.key"), "certificate": str(certificate)}
+    item.update(purpose="tls_server", names=["www.example.com"])
+    predicted = site.provision(item, check_mode=True)
+    assert predicted["changed"] and "does not exist" not in str(predicted.get("warnings"))
+    assert not top.exists()
+
+    umask = os.umask(0o077)
+    try:
+        site.provision(item)
+    finally:
+        os.umask(umask)
+    assert {path.stat().st_mode & 0o777 for path in (top, *top.rglob("*")) if path.is_dir()} == {0o711}
+    assert sorted(os.listdir(top / "tls" / "private")) == ["www.csr", "www.key"]
+    assert not site.provision(item)["changed"]
+
+    old = x509.load_pem_x509_certificate(certificate.read_bytes())
+    site.replace(item)
+    new = x509.load_pem_x509_certificate(certificate.read_bytes())
+    assert new.public_key() != old.public_key()
+    assert new.subject.rfc4514_string() == "CN=www.example.com"
+
+
+@pytest.mark.system
+def test_a_new_combined_file_is_staged_and_published_below_missing_directories(site):
+    top = site.host.folder / "proxy" / "conf"
+    path = str(top / "live" / "certs" / "www.pem")
+    item = {"key": path, "certificate": path, "rotation_dir": str(top / "rotation")}
+    site.provision({**item, "purpose": "tls_server", "names": ["www.example.com"]})
+    assert "BEGIN CERTIFICATE" in Path(path).read_text()
+
+
 def test_a_directory_that_a_service_loads_never_has_a_key_without_its_certificate(site):
     directory = site.host.folder / "certs"
     directory.mkdir()

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from faults import outside
 from hsm import token_scene, tokens
+from issuers.authorities import authority
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, TokenError
@@ -167,3 +168,13 @@ def test_evidence_about_a_successor_on_a_token_is_its_own_certificate():
     item = {"key": uri.format("www"), "certificate": "/etc/www.pem"}
     removal = derived_items.build_removal_item({"key": uri.format("www.next")}, item)
     assert removal["certificates"] == ["/etc/www.pem.next"]
+
+
+@pytest.mark.system
+def test_a_short_item_on_a_token_needs_only_the_path_of_its_certificate(host, tmp_path):
+    directory = tmp_path / "app" / "tls"
+    item = host.key("www", purpose="tls_server", names=["www.example.com"], certificate=str(directory / "www.pem"))
+    ca = authority(tmp_path / "ca", days=900)
+    issuer = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
+    assert host.machine.run("provisioned_keys", keys=[item], issuer=issuer, key_owner="web1")["changed"]
+    assert sorted(path.name for path in directory.iterdir()) == ["www.csr", "www.pem"]
