@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate the tables in docs/ and in the roles' READMEs from the code.
+"""Generate the tables in docs/ and in the roles' READMEs, and the files in schemas/, from the code.
 
     tests/tools/with-env python tests/lib/page_tables.py    # writes them
 
@@ -28,7 +28,7 @@ import yaml
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 
-from manual import policy_tables
+from manual import inventory_schema, policy_tables
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
@@ -148,7 +148,8 @@ def _describe_keyops_keys() -> str:
 
 def read_entry_points(role: str) -> dict[str, Any]:
     """Return a role's argument specs by entry point. An option with an alias is listed under that name."""
-    entries = yaml.safe_load((CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text())["argument_specs"]
+    text = (CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text()
+    entries = yaml.load(text, yaml.CSafeLoader)["argument_specs"]
     for entry in entries.values():
         entry["options"] = {option.get("aliases", [name])[0]: option for name, option in entry["options"].items()}
     return entries
@@ -220,6 +221,15 @@ def _list_role_tables(roles: list[str]) -> dict[tuple[str, str], Callable[[], st
     return tables
 
 
+def render_inventory_schema() -> str:
+    """Return the JSON Schema of the inventory variables. The role provision's description of a shared one is used."""
+    variables: dict[str, Any] = {}
+    for role in [*ROLES, "provision"]:
+        for entry in read_entry_points(role).values():
+            variables.update(entry["options"])
+    return json.dumps(inventory_schema.build(variables, _merge_key_specs), indent=2) + "\n"
+
+
 ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argument_specs.yml"))
 #: The generator of each table, by page and table name.
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
@@ -230,6 +240,11 @@ TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/policy.md", "exemptions"): render_policy_exemptions,
     **{("docs/reference/keys.md", topic): partial(render_key_options, topic) for topic in _KEY_TOPICS},
     **_list_role_tables(ROLES),
+}
+#: The generator of each schema. The policy's is a copy, because editors' settings may name either path.
+SCHEMAS: dict[str, Callable[[], str]] = {
+    "schemas/inventory.schema.json": render_inventory_schema,
+    "schemas/policy.schema.json": (CHECKOUT / "plugins/plugin_utils/_policy/policy.schema.json").read_text,
 }
 MODULES_PAGE = "docs/reference/modules.md"
 ARGUMENT_SPECS = [f"roles/{role}/meta/argument_specs.yml" for role in ROLES]
@@ -279,5 +294,7 @@ if __name__ == "__main__":
     for page in PAGES:
         path = CHECKOUT / page
         path.write_text(update_page(page, path.read_text()))
+    for name, render in SCHEMAS.items():
+        (CHECKOUT / name).write_text(render())
     for name in readme.PAGE_NAMES:  # test_readme.py fails when a copy is out of date
         shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_vault/pages" / f"{name}.txt")

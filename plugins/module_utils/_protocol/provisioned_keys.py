@@ -69,13 +69,15 @@ class ModuleReply(TypedDict, total=False):
 
 
 class NewKeyCheck(TypedDict):
-    """What the host checks for a key that needs a certificate, if the key has yet to be generated."""
+    """What the host checks for a key that has yet to be generated. A path is empty if there is no such file."""
 
     key: str
     request: str
     certificate: str
     #: Generate nothing if the key is missing: the controller has another plan for it.
     hold: bool
+    #: Generate nothing even if the key exists or is lost: its item has a mistake, and allows replacing the key.
+    hold_replacement: bool
 
 
 class HeldKey(TypedDict):

@@ -20,15 +20,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 
 def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
     """Return the missing keys that must not be generated yet. A lost key is not among them: private_key reports it."""
-    missing = [check for check in checks if _is_missing(check)]
+    held = [_build_row(check, None) for check in checks if check["hold_replacement"]]
+    missing = [check for check in checks if _is_missing(check) and not check["hold_replacement"]]
     if not missing:
-        return []
+        return held
 
     lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in checks])
     created: set[str] = set()
     for check in missing:
         created.update(new_directories.list_missing(check["key"], check["request"]))
-    held = []
     for check in missing:
         if check["key"] in lost:
             continue
@@ -38,8 +38,12 @@ def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
         except FileError as error:
             problem = {"class": type(error).__name__, "message": str(error)}
         if problem or check["hold"]:
-            held.append(HeldKey(key=check["key"], error=problem, has_certificate=os.path.exists(check["certificate"])))
+            held.append(_build_row(check, problem))
     return held
+
+
+def _build_row(check: NewKeyCheck, problem: ErrorRow | None) -> HeldKey:
+    return HeldKey(key=check["key"], error=problem, has_certificate=os.path.exists(check["certificate"]))
 
 
 def _is_missing(check: NewKeyCheck) -> bool:

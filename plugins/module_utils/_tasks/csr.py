@@ -196,7 +196,7 @@ def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores:
 def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores: keys.Stores) -> _CsrPlan:
     """Check one key's options, and return the desired and the existing CSR."""
     path = os.path.normpath(item["path"])
-    mode = _parse_mode(item["mode"])
+    mode = parse_mode(item["mode"])
     key = keys.read_key(item, check_mode, stores)
     if key is None:
         csr_profiles.parse_names(item)  # validates the names
@@ -233,7 +233,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
     )
 
 
-def _parse_mode(text: str | None) -> int | None:
+def parse_mode(text: str | None) -> int | None:
     """Parse and check a CSR's octal file mode."""
     if text is None:
         return None

@@ -58,11 +58,27 @@ def parse(text: str) -> x509.GeneralName:
             return x509.OtherName(x509.ObjectIdentifier(other[1]), der.read(content).whole)
     except (ValueError, FormatError):
         pass
+    missing_kind = _guess_missing_kind(text)
+    if missing_kind:
+        raise OptionError(f"subject_alt_name: {text!r} has no type; write {missing_kind}:{text}")
     raise OptionError(
         f"subject_alt_name: {text!r} is not of the form DNS:name, email:name@domain, IP:address or URI:uri in ASCII, "
         "UPN:user@domain or otherName:OID;DER:hexadecimal (write international names in their xn-- form; a name has "
         "253 characters at most, and 63 between two dots)"
     )
+
+
+def _guess_missing_kind(text: str) -> str | None:
+    """Return the prefix with which a bare name or address would be valid, or None."""
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        if ":" in text:
+            return "URI" if re.match("[a-z]+://", text) and _URI.fullmatch(text) else None
+        if EMAIL.fullmatch(text):
+            return "email"
+        return "DNS" if len(text) <= 253 and DNS_NAME.fullmatch(text) else None
+    return "IP"
 
 
 def format_name(name: x509.GeneralName) -> str:

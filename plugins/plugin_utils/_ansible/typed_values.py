@@ -53,6 +53,21 @@ _SYNONYMS = {
 _HINTS = {
     "usage": "; a key has exactly one usage: for decryption, use key_transport with RSA and key_agreement otherwise",
     "archive": "; true and false are also accepted",
+    "format": "; omit it for a PEM key",
+}
+#: By option, patterns of misplaced or incomplete values, each with the remedy to show instead of the choices.
+_REMEDIES = {
+    "usage": {
+        "(tls|ssl)?client(auth)?|mtls": "use purpose: tls_client",
+        "(tls|ssl|https|web)(server)?|server(auth)?": "use purpose: tls_server, or usage: authentication",
+        "(s/?mime|e?mail).*": "use purpose: smime_encryption or smime_signing",
+        "codesigning": "use purpose: code_signing",
+        "(root|intermediate)?ca": "use purpose: ca",
+    },
+    "algorithm": {
+        "rsa|2048|3072|4096": "give the type with the size, such as rsa-3072",
+        "ec|ecc|ecdsa": "give the type with the curve, such as ec-p256",
+    },
 }
 
 #: Kinds of subject alternative names.
@@ -134,6 +149,9 @@ def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -
         return choice
     if isinstance(value, bool):  # Ansible maps a boolean to a choice itself
         return value
+    for pattern, remedy in _REMEDIES.get(short_name, {}).items():
+        if re.fullmatch(pattern, folded):
+            raise OptionError(f"{name}: {quote_value(value)} is not a valid {short_name}; {remedy}")
     raise OptionError(
         f"{name}: {quote_value(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(short_name, '')}"
     )

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_sche
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import option_hints
 
 Warn = Callable[[str], None]
 #: An item of a module's option ``keys``, before that module validates it.
@@ -133,6 +133,8 @@ def _check_option_names(item: DeclaredKey) -> None:
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
     _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
+    if _has_path_for_key(item):
+        raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
     _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
     verify = item.get("verify")
     if isinstance(verify, Mapping):
@@ -148,8 +150,16 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
                 f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}; {unknown[0]} is an option of the "
                 f"key itself, so move it out of {prefix.removesuffix(': ')}"
             )
-        hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
-        raise OptionError(f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}{hint}")
+        hint = option_hints.explain(unknown, known)
+        if _has_path_for_key(item):
+            hint += f"; {option_hints.PATH_HINT}"
+        label = item.get("key") or item.get("path") or "an item without key"
+        raise OptionError(f"{label}: {prefix}unsupported option {', '.join(unknown)}{hint}")
+
+
+def _has_path_for_key(item: DeclaredKey) -> bool:
+    """Return whether an item names its key file as community.crypto does. Here, ``path`` is that of a CSR."""
+    return "path" in item and "key" not in item and "key" not in item.get("request", {})
 
 
 def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: Warn) -> None:

@@ -4,6 +4,7 @@
 
 """Decide which missing keys provisioning may generate as they are declared, before it spends anything on them.
 
+- A key whose item has a mistake (item_mistakes.py) is neither generated nor replaced.
 - A key whose issuer is unusable, or whose CSR or certificate could not be written, is not generated. Neither is
   one whose first certificate the policy would refuse because of the CA's key.
 - A combined file with ``rotation_dir`` is *staged*: key and certificate are written below that directory, and the file
@@ -141,12 +142,31 @@ def find_staged_paths(candidates: Sequence[KeyItem], archived: Collection[str]) 
     return staged_paths
 
 
-def build_checks(candidates: Sequence[KeyItem], to_hold: Collection[str]) -> list[NewKeyCheck]:
-    """Return what the host must check for each of these keys that is missing."""
+def build_checks(
+    items: ItemsByModule, candidates: Sequence[KeyItem], to_hold: Collection[str], mistaken: Collection[str]
+) -> list[NewKeyCheck]:
+    """Return what the host must check for each key that is missing.
+
+    Args:
+        to_hold: The candidates for which the controller has another plan.
+        mistaken: The keys whose items have mistakes.
+    """
+    certified = {item["key"]: item for item in candidates}
+    requests = {item["key"]: item["path"] for item in items["csr"]}
     checks = []
-    for item in candidates:
-        key = str(item["key"])
-        checks.append(NewKeyCheck(key=key, request=item["path"], certificate=item["certificate"], hold=key in to_hold))
+    for item in items["private_key"]:
+        key = item["key"]
+        if item["state"] != "present" or not (key in certified or key in mistaken):
+            continue
+        may_replace = item["regenerate"] not in ("never", "fail") or item["lost"] == "replace"
+        check = NewKeyCheck(
+            key=key,
+            request=certified[key]["path"] if key in certified else requests.get(key, ""),
+            certificate=certified[key]["certificate"] if key in certified else "",
+            hold=key in to_hold or key in mistaken,
+            hold_replacement=may_replace and key in mistaken,
+        )
+        checks.append(check)
     return checks
 
 

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates, item_mistakes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
@@ -96,7 +96,7 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
 def check_before_spending(
     state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()
 ) -> None:
-    """Stop the keys whose issuer, recovery groups or task files are known to be unusable.
+    """Stop the keys whose items, issuer, recovery groups or task files are known to be unusable.
 
     Args:
         ready: The keys whose successors have their certificates.
@@ -114,6 +114,11 @@ def check_before_spending(
     errors.update(first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True))
     errors.update(first_certificates.find_unsupported_keys(orders, _concatenate(list(lists.values()))))
     state.fail_all(errors, owners)
+    stopped = {owners[successor] for successor in errors}
+    for key, key_lists in lists.items():
+        if key not in ready and key not in stopped:
+            mistakes = item_mistakes.find(key_lists)
+            state.fail_all(mistakes, dict.fromkeys(mistakes, key))
 
     _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)
     notify_tasks = state.params["notify_tasks"]

@@ -4,8 +4,8 @@
 
 """The controller side of provisioned_keys: generate, archive and certify a host's keys in one pass.
 
-1. Generate the missing keys, unless their certificates could not be obtained (first_certificates.py). The same call
-   inspects archives, CSRs, certificates and services (host_pass.py).
+1. Generate the missing keys, unless their items have mistakes or their certificates could not be obtained
+   (first_certificates.py). The same call inspects archives, CSRs, certificates and services (host_pass.py).
 2. Archive the nonsigning keys.
 3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
 4. Have the certificates issued, validate them, and install them.
@@ -75,6 +75,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     first_certificates,
     isolation,
+    item_mistakes,
     pass_results,
     split_addresses,
 )
@@ -194,9 +195,10 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     """Run the steps for all keys that may proceed; also return the keys that remain staged."""
     items = list_items_by_module(task.params)
     host = start_pass(task, items)
-    if task.check_mode:  # key_certificate finds the same mistakes
+    mistakes = item_mistakes.find(items)
+    if task.check_mode:  # key_certificate finds the issuers' mistakes
         outcome = run_steps(task, host, _MISTAKES)
-        _check_staged_keys(task, outcome)
+        _check_new_keys(task, outcome, mistakes)
         return host, outcome, []
 
     locations = [item["key"] for item in items["private_key"]]
@@ -208,33 +210,41 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     ordinary = [item for item in candidates if not rotation_files.is_successor_name(item["certificate"])]
     refusals = first_certificates.find_policy_refusals(ordinary, task.policy, task.playbook_dir)
     to_hold = {*issuer_errors, *refusals, *staged_paths}
-    host.next_request["new_keys"] = first_certificates.build_checks(candidates, to_hold)
+    replaceable = {item["key"] for item in items["private_key"] if item["lost"] == "replace"}
+    mistaken = mistakes.keys() - (set(expected.in_task) - replaceable)  # a lost key is reported as lost
+    host.next_request["new_keys"] = first_certificates.build_checks(items, candidates, to_hold, mistaken)
     try:
         return host, run_steps(task, host, _MISTAKES), []
     except KeysHeld as interruption:
         for row in interruption.held:
             if row["key"] in refusals and not row["has_certificate"]:
                 issuer_errors.setdefault(row["key"], refusals[row["key"]])
-        return _provision_around(task, interruption.held, issuer_errors, staged_paths)
+        return _provision_around(task, interruption.held, item_mistakes.merge(mistakes, issuer_errors), staged_paths)
 
 
-def _check_staged_keys(task: _Task, outcome: PassResult) -> None:
-    """In check mode, add a failure for each new key that an earlier run has staged with other options."""
+def _check_new_keys(task: _Task, outcome: PassResult, mistakes: Mapping[str, ErrorRow]) -> None:
+    """In check mode, add a failure for each new key that a real run would refuse, and no step has reported."""
     if outcome.fatal:
         return
-    items = list_items_by_module(task.params)
     new_keys = _list_new_keys(outcome.steps["generated"]).difference(outcome.errors)
+    errors = _find_outdated_staged_keys(task, new_keys)
+    errors.update({key: error for key, error in mistakes.items() if key in new_keys})
+    if errors:
+        outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
+
+
+def _find_outdated_staged_keys(task: _Task, new_keys: Collection[str]) -> dict[str, ErrorRow]:
+    """Return an error for each new key that an earlier run has staged with other options."""
+    items = list_items_by_module(task.params)
     candidates = [item for item in first_certificates.list_candidates(items, ()) if item["key"] in new_keys]
     staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
     if not staged_paths:
-        return
+        return {}
 
     host = start_pass(task, first_certificates.stage_items(items, staged_paths))
     host.exclude_keys([item["key"] for item in items["private_key"]])  # that leaves the staged paths
     generated = _run_module(task, host, "private_key", private_key.run)
-    errors = first_certificates.find_outdated_keys(generated.errors, staged_paths.values())
-    if errors:
-        outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
+    return first_certificates.find_outdated_keys(generated.errors, staged_paths.values())
 
 
 def _provision_around(
