@@ -192,7 +192,8 @@ def test_a_rejected_certificate_is_rolled_back_and_a_client_is_served_throughout
         # it cannot check the signature of a response without a chain.
         fleet.shell("host1", "echo sha1 >/opt/ca/digest")
         for _run in range(2):
-            printed = " ".join(fleet.play(*rotation, code=2).split())
+            tasks = fleet.play(*rotation, code=2).partition("TASK [Summarize")[0]  # the summary repeats the errors
+            printed = " ".join(tasks.split())
             failure = printed.rpartition("fatal: [host1]")[2]
             for key, service in ((KEY, "nginx"), (HAPROXY_KEY, "haproxy")):
                 assert f"{key}: the reload or restart of {service} failed" in failure, printed
