@@ -58,4 +58,6 @@ def _list_reasons(audit: Outcome, unrecoverable: int) -> list[str]:
         reasons.append(f"Archived, but not recoverable: {format_key_count(unrecoverable)}.")
     scope = " within --limit" if audit.get("limit") else ""
     reasons.append(f"Hosts audited: {summary['hosts_audited']} of {summary['hosts']}{scope}.")
+    if not audit.get("vault"):
+        reasons.append("No vault was given, so archives were not checked.")
     return reasons
