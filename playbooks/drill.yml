@@ -90,6 +90,8 @@
             request_id: "{{ __keyops_drill_requests | last }}"
             keys: [{key_id: "{{ __keyops_drill.key_id }}", key: "{{ __keyops_drill_key }}"}]
             agent_files: "{{ keyops_agent_files | default(omit) }}"
+            letters: true
+            letters_dir: "{{ keyops_letters_dir | default(omit) }}"
             state_dir: "{{ keyops_state_dir | default(omit) }}"
           register: __keyops_recovery
 

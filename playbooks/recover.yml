@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Restore the keys of an approved recovery request:
-#   ansible-playbook -i inventory keyops.lifecycle.recover -e keyops_host=mail1 -e keyops_request_id=...
+#   ansible-playbook -i inventory keyops.lifecycle.recover -e keyops_host=mail1
+# It reads the agents' replies. If the host has several open requests, add -e keyops_request_id=ID.
 # Each key is written to the location in the request. If the request has none, the key is written to the location from which this
 # host last archived it, provided that keyops_keys lists it too: a location from the vault alone is not trusted. The key gets
 # the passphrase, mode and owner from keyops_keys. keyops_recover_keys ([{key_id, key, ...}]) overrides keys and locations.
@@ -26,10 +27,8 @@
 
     - name: Check the required variables
       ansible.builtin.assert:
-        that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
-          - keyops_request_id is defined
-        fail_msg: Set keyops_vault and keyops_request_id.
+        that: query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+        fail_msg: Set keyops_vault.
         quiet: true
 
     - name: Run the role, and summarize even after a failure

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Request the recovery of a host's archived keys:
+# Request the recovery of a host's archived keys, and write the letters to the agents:
 #   ansible-playbook -i inventory keyops.lifecycle.request -e keyops_host=mail1 -e keyops_reason='disk failed'
 # By default it requests every key in keyops_keys that the host has lost. To select other keys:
 #   lost keys at these locations:  -e '{"keyops_request_places": ["/etc/keyops/mail.key"]}'

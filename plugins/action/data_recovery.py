@@ -17,5 +17,5 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.DATA_RECOVERY,))
-    path_options = ("agent_files",)
+    path_options = ("agent_files", "letters_dir")
     process = staticmethod(run)

@@ -18,6 +18,6 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.RECOVERY,))
     policy_only_warns = True
-    path_options = ("agent_files",)
+    path_options = ("agent_files", "letters_dir")
     process = staticmethod(run)
     vault_required = True

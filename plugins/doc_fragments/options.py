@@ -70,6 +70,25 @@ options:
     version_added: 1.2.0
 """
 
+    LETTERS = r"""
+options:
+  letters:
+    description:
+      - Whether to exchange the letters of this recovery request, which agents answer with C(keyops-agent).
+        M(keyops.lifecycle.recovery_request) writes them, unless O(agent_files) is set. The modules that recover keys
+        store the replies, and withdraw the letters afterwards.
+      - On a vault server, the agents answer there, and no files are written or read.
+    type: bool
+    default: false
+    version_added: 1.2.0
+  letters_dir:
+    description:
+      - Path of the directory on the controller with the C(outbox) and the C(inbox) for O(letters).
+      - The default is C(letters) next to a SQLite vault.
+    type: path
+    version_added: 1.2.0
+"""
+
     AGENT_FILES = r"""
 options:
   agent_files:

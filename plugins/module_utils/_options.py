@@ -71,6 +71,9 @@ STATE_DIR = {"state_dir": {"type": "path"}}
 #: A directory on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
+#: See _letters/request_letters.py.
+LETTERS: ArgumentSpec = {"letters": {"type": "bool", "default": False}, "letters_dir": {"type": "path"}}
+
 EXPECTED_HEADS: ArgumentSpec = {
     "expected_heads": {
         "type": "list",

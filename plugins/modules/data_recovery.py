@@ -172,6 +172,7 @@ options:
         required: true
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.vault
@@ -320,6 +321,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
+    **_options.LETTERS,
     "keys": {
         "type": "list",
         "elements": "dict",

@@ -124,6 +124,7 @@ options:
         type: str
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -234,6 +235,7 @@ ARGUMENT_SPEC = {
     **_options.POLICY,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
+    **_options.LETTERS,
     "request_id": {"type": "str", "required": True},
     **_options.RECOVERED_KEYS,
     "into": {

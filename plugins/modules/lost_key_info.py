@@ -243,6 +243,11 @@ open_request_ids:
   type: list
   elements: str
   version_added: 1.1.0
+open_request_problem:
+  description: A message unless RV(open_requests) has exactly one item. Otherwise V(null).
+  returned: success
+  type: str
+  version_added: 1.2.0
 request_problem:
   description: A message if no key is lost, or if one of O(places) has no lost key. Otherwise V(null).
   returned: success

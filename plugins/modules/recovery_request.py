@@ -112,6 +112,7 @@ options:
     required: true
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
+  - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.signing_key
   - keyops.lifecycle.options.state
@@ -167,6 +168,12 @@ former_agent_files:
   returned: with O(agent_files)
   type: list
   elements: str
+letter_lines:
+  description: Which letters to send to whom, and where the replies belong. The wording may change.
+  returned: with O(letters), unless O(agent_files) is set or check mode only predicts the request
+  type: list
+  elements: str
+  version_added: 1.2.0
 id_file:
   description: File on the controller to which RV(request_id) was appended, since Ansible may mask it in output.
   returned: when the file was written
@@ -215,6 +222,7 @@ ARGUMENT_SPEC = {
     **_options.POLICY,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
+    **_options.LETTERS,
     **_options.RECOVERY_REQUEST_KEYS,
     "pins_from": {
         "type": "list",

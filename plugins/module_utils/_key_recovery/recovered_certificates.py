@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import IntoOption, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
@@ -178,6 +179,21 @@ def _parse_existing_certificates(existing_file: safe_files.ExistingFile | None, 
         return archived_certificates.parse_certificate_file(existing_file.content, key_id, existing_file.path)
     except FormatError as error:
         raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
+
+
+def read_installed(items: Sequence[KeyItem]) -> dict[str, str]:
+    """Return, by key ID, the certificates in each key's file ``certificate`` as PEM, and nothing else of that file."""
+    installed = {}
+    for item in items:
+        path = item.get("certificate")
+        if not path:
+            continue
+        try:
+            certificates = pem.read_contents(safe_files.read_file(path), ("CERTIFICATE",))
+        except (FileError, FormatError):
+            continue  # the status keeps reporting that no run has seen this certificate
+        installed[item["key_id"]] = archived_certificates.encode_pem(certificates).decode()
+    return installed
 
 
 def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:

@@ -41,6 +41,8 @@ class Options(StateDirOptions):
     """The module's options."""
 
     agent_files: str | None
+    letters: bool
+    letters_dir: str | None
     keys: list[KeyItem] | None
     sources: list[SourceItem]
     report: str | None

@@ -49,6 +49,8 @@ class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     agent_files: str | None
+    letters: bool
+    letters_dir: str | None
     request_id: str
     keys: list[KeyItem] | None
     into: IntoOption | None
@@ -76,6 +78,8 @@ class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):
 class _OptionalReply(TypedDict, total=False):
     #: By key ID, the attributes of its file after this step.
     files: dict[str, KeyFileFacts]
+    #: By the ID of each present key, the PEM certificates in its file ``certificate``.
+    installed: dict[str, str]
 
 
 class RecoverReply(_OptionalReply):

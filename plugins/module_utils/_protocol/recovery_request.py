@@ -33,6 +33,8 @@ class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     agent_files: str | None
+    letters: bool
+    letters_dir: str | None
     keys: list[KeyItem] | None
     pins_from: list[PinItem] | None
     key_owner: str | None  # the host always receives one

@@ -194,6 +194,10 @@ def _recover(
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
     reply = protocol.RecoverReply(unclosed=unclosed)
+    present = [target.options for target in targets if target.key_id in recovered_ids]
+    installed = {} if task.check_mode else recovered_certificates.read_installed(present)
+    if installed:
+        reply["installed"] = installed
     if relay.get("describe_files"):
         reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
     return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings)

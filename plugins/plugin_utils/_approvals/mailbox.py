@@ -10,7 +10,7 @@ The vault objects that a letter's file carries are not stored a second time.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
 from typing import TypedDict, cast
@@ -18,6 +18,7 @@ from typing import TypedDict, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     RecoveryError,
+    VaultForbidden,
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -80,7 +81,7 @@ def format_status_line(row: LetterFacts) -> str:
 def read_last_round(vault: Vault) -> list[SentLetter]:
     """Return the messages that currently ask recovery agents to do a task, each with the agent's reply if any.
 
-    These are the ones that the playbook ``agents`` listed as open when it last ran.
+    These are the ones that the playbook ``agents`` listed as open when it last ran, and those of later requests.
     """
     _number, letter_ids = _read_latest_letter_list(vault)
     sent_letters = []
@@ -145,16 +146,39 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
     return True
 
 
+def amend(vault: Vault, added: Collection[str], removed: Collection[str]) -> bool:
+    """Change some IDs in the list of open letters, and return whether it has changed. No concurrent change is lost."""
+    taken_number = 0
+    while True:
+        number, current_ids = _read_latest_letter_list(vault)
+        if number < taken_number:
+            raise VaultUnavailable(f"{paths.mailbox(taken_number)} was deleted; see docs/reference/vault.md")
+        desired_ids = tuple(sorted(set(current_ids).difference(removed).union(added)))
+        if desired_ids == current_ids:
+            return False
+        if vault.create({paths.mailbox(number + 1): Mailbox(desired_ids).dump()}):
+            return True
+        taken_number = number + 1
+
+
+def _find_latest_number(vault: Vault) -> int:
+    try:
+        listed = set(vault.list(paths.MAILBOXES))
+    except VaultForbidden:  # the duty restorer may only probe
+        return numbered.find_ends(vault, lambda _name, number: paths.mailbox(number), [""])[""]
+
+    number = 0
+    while paths.mailbox(number + 1) in listed:
+        number += 1
+    return number
+
+
 def _read_latest_letter_list(vault: Vault) -> tuple[int, tuple[str, ...]]:
     """Return the sequence number and the IDs in the latest list of open letters (task requests to recovery agents).
 
     Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.
     """
-    listed = set(vault.list(paths.MAILBOXES))
-    number = 0
-    while paths.mailbox(number + 1) in listed:
-        number += 1
-
+    number = _find_latest_number(vault)
     try:
         path = paths.mailbox(number)
         content = vault.read([path]).get(path, b"")

@@ -198,6 +198,19 @@ def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, 
     return update(vault, host, change) if texts else []
 
 
+def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate]) -> list[str]:
+    """Record the certificates of recovered keys that an earlier run has found missing, and return warnings."""
+
+    def change(keys: ObservedKeys) -> None:
+        respell(keys, certificates)
+        for key in keys.keys() & certificates.keys():
+            if keys[key].certificate is None:
+                keys[key].certificate = certificates[key]
+                keys[key].is_pending = keys[key].has_services
+
+    return update(vault, host, change) if certificates else []
+
+
 def _dump(observed: ObservedKey) -> dict[str, Any]:
     members = asdict(observed)
     members["certificate"] = members["certificate"] or {}

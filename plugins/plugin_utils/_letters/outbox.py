@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Row
@@ -38,6 +39,26 @@ _LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt
 _LOST_KEYS_REMEDY = "If an agent has lost their keys, add the name to the group's lost, and give them a successor."
 
 
+def choose_directory(vault: Vault, letters_dir: str | None) -> str | None:
+    """Return the directory for letters and replies.
+
+    For a SQLite vault, the default is ``letters`` in the database's directory. For a vault server it is None, and the
+    letters are exchanged only through that server.
+    """
+    if letters_dir:
+        if not os.path.isabs(letters_dir):
+            raise OptionError("letters_dir: is not an absolute path")
+        return letters_dir
+    backend, _space, address = vault.address.partition(" ")
+    return os.path.join(os.path.dirname(address), "letters") if backend == "sqlite" else None
+
+
+def create_directories(directory: str) -> None:
+    """Create the inbox and the outbox, unless they exist."""
+    for name in ("inbox", "outbox"):
+        safe_files.create_private_directory(f"{directory}/{name}")
+
+
 @dataclass(frozen=True)
 class Outbox:
     """The destination of letters to recovery agents. Without a directory, they travel only through the vault server."""
@@ -58,6 +79,30 @@ class Outbox:
         Returns:
             The status and files of each open letter, and whether any letter is new or was withdrawn.
         """
+        existing_ids = self._list_files().keys()
+        rows, _replaced_ids = self._write_due(due_letters, optional)
+        has_new_list = mailbox.publish(self.vault, rows)
+        self._remove_files(existing_ids - {letter_id[:12] for letter_id in rows})
+        return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
+
+    def add(self, due_letters: DueLetters) -> tuple[list[Row], bool]:
+        """Do the same as ``write``, but leave all other letters open."""
+        rows, replaced_ids = self._write_due(due_letters, ())
+        has_new_list = mailbox.amend(self.vault, rows, replaced_ids)
+        self._remove_files(replaced_ids)
+        return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
+
+    def withdraw(self, is_withdrawn: Callable[[Letter], bool]) -> None:
+        """Remove the selected letters from the vault's list of open letters, and delete their files."""
+        letter_ids = {sent.letter_id for sent in mailbox.read_last_round(self.vault) if is_withdrawn(sent.letter)}
+        if letter_ids:
+            self._remove_files(letter_ids)
+            mailbox.amend(self.vault, (), letter_ids)
+
+    def _write_due(
+        self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]]
+    ) -> tuple[dict[str, Row], set[str]]:
+        """Write the missing letters. Return the row of each due letter by its ID, and the IDs of replaced letters."""
         existing_files = self._list_files()
         open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_outstanding(self.vault)}
 
@@ -74,15 +119,17 @@ class Outbox:
                 "optional": (addressee, step) in optional,
             }
 
-        has_new_list = mailbox.publish(self.vault, rows)
-        has_new_files = any(row["new"] for row in rows.values())
+        earlier_ids = {sent.letter_id for subject, sent in open_letters.items() if subject in due_letters}
+        return rows, earlier_ids - rows.keys()
 
-        if not self.check_mode:
-            open_ids = {letter_id[:12] for letter_id in rows}
-            for withdrawn_id in existing_files.keys() - open_ids:
-                for path in existing_files[withdrawn_id]:
-                    safe_files.remove(path)
-        return list(rows.values()), has_new_list or has_new_files
+    def _remove_files(self, letter_ids: Collection[str]) -> None:
+        """Delete the files of these letters, except in check mode. The first 12 digits of an ID suffice."""
+        if self.check_mode:
+            return
+        existing_files = self._list_files()
+        for letter_id in letter_ids:
+            for path in existing_files.get(letter_id[:12], ()):
+                safe_files.remove(path)
 
     def _needs_new_files(self, sent: SentLetter, files: Sequence[str]) -> bool:
         """Return whether the task files for a recovery agent must be rewritten: one is missing, or the task failed."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -24,7 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    DECLINED,
     DONE,
+    FAILED,
     STEPS,
     LetterAnswer,
     hash_contents,
@@ -34,8 +36,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: By a letter's step, the action in the event log, where the two names differ.
+_EVENT_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
+#: By a reply's outcome, the outcome in the event log.
+_EVENT_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
 
 
 @dataclass(frozen=True)
@@ -134,6 +142,19 @@ def explain_objection(vault: Vault, decline: Reply) -> str | None:
         "The signature still counts, so this run has carried out nothing. Call them; a hold stops a destruction, and "
         "undoing the inventory stops a change of agents"
     )
+
+
+def write_event(log: TaskLog, reply: Reply, key_ids: Iterable[str]) -> None:
+    """Log a reply about these keys. The caller stores it afterwards, so that no reply lacks its event."""
+    addressee = reply.sent.letter.to
+    step = reply.sent.letter.step
+    answer = reply.answer
+    keys = [(key_id, f"agent {addressee.name}") for key_id in sorted(key_ids)]
+    detail = (
+        f"{addressee.name} ({addressee.agent_id[:16]}) by letter {answer.letter_id[:12]} "
+        f"{step.subject_id} {answer.reason}"
+    )
+    log.write(_EVENT_ACTIONS.get(step.name, step.name), _EVENT_OUTCOMES[answer.outcome], keys, " ".join(detail.split()))
 
 
 def store(vault: Vault, reply: Reply) -> None:

@@ -251,7 +251,7 @@ def _describe_request(
     if not remaining:
         return
 
-    approvals = _read_approvals(vault, request_id)
+    approvals = read_approvals(vault, request_id)
     revisions = {assessed.key.key_id: assessed.key.revisions for assessed in remaining}
     retired = vault_contents.find_retired_agents(vault, revisions) if approvals else {}
     votes = _ApprovalProgress(survey.roster)
@@ -284,7 +284,7 @@ def _list_approvable_revisions(assessed: Recoverability, key_owner: str) -> list
     return revisions
 
 
-def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:
+def read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:
     """Return the unverified approvals of a recovery request, by key ID and then by agent ID."""
     approvals: dict[str, dict[str, list[bytes]]] = {}
     for path, content in paging.walk_objects(vault, paths.approvals_of(request_id), _PAGE_SIZE):

@@ -102,7 +102,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
     task, request_id = key_recovery.expand_request_id(task, request_id)
     with task.log.refusals_recorded("recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
-    task, unreadable_files = key_recovery.import_approval_files(task, request_id)
+    task, unreadable_files = key_recovery.import_approvals(task, request_id)
 
     with task.log.refusals_recorded("recover_data", key_ids), key_recovery.report_damaged_files(unreadable_files):
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
@@ -131,6 +131,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         task.log.write("recover_data", "success", event_keys, detail)
         # The ephemeral key is removed last. After an earlier kill the request is pending, and the next run gets here.
         task.call(CLOSE, None)
+        warnings += key_recovery.withdraw_letters(task, request_id)
 
     head_warnings = known_heads.list_warnings(task.vault)
     return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files, *head_warnings])

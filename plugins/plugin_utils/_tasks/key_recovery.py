@@ -50,6 +50,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, records, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -65,7 +67,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     task, request_id = expand_request_id(task, task.params["request_id"])
     items = _build_items(task, request_id)
     key_ids = [item["key_id"] for item in items]
-    task, file_problems = import_approval_files(task, request_id)
+    task, file_problems = import_approvals(task, request_id)
 
     event_keys: list[tuple[str, str]] = []
     with task.log.refusals_recorded("recover", key_ids), report_damaged_files(file_problems):
@@ -102,6 +104,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
     warnings += policy_warnings
+    if not task.check_mode:
+        warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
+        if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
+            warnings += withdraw_letters(task, request_id)
     warnings += contents.problems
     warnings += file_problems
     warnings += known_heads.list_warnings(task.vault)
@@ -117,6 +123,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
     return {**result, "next_steps": next_steps}
+
+
+def _is_complete(task: ControllerTask[protocol.Options], request_id: str, rows: Sequence[protocol.Row]) -> bool:
+    """Return whether the host has every key of the recovery request."""
+    present_ids = {row.get("key_id") for row in rows if not row.get("refusal")}
+    return present_ids.issuperset(stored_requests.read_verified(task.vault, request_id).key_ids)
+
+
+def _list_installed(
+    items: Sequence[protocol.KeyItem], reply: HostReply[protocol.RecoverReply, protocol.Row]
+) -> dict[str, observed_keys.Certificate]:
+    """Return, by location, the certificate that the host has for each recovered key."""
+    texts = reply.relay.get("installed", {})
+    installed = {}
+    for item in items:
+        if item["key_id"] not in texts:
+            continue
+        certificate = observed_keys.read_certificate(texts[item["key_id"]], item["key_id"])
+        if certificate:
+            installed[item["key"]] = certificate
+    return installed
 
 
 def _log_recovery(
@@ -202,7 +229,28 @@ def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[Cont
     return replace(task, params=params, send=partial(task.send, request_id=request_id)), request_id
 
 
-def import_approval_files(
+def import_approvals(task: ControllerTask[_OptionsT], request_id: str) -> tuple[ControllerTask[_OptionsT], list[str]]:
+    """Store the approvals that have arrived as replies to letters, or in ``agent_files``.
+
+    Returns:
+        A task whose vault shows these approvals, even in check mode, and a message for each unusable file.
+    """
+    task, problems = _import_approval_files(task, request_id)
+    if not task.params["letters"]:
+        return task, problems
+    letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode)
+    problems += letters.store_replies(task.log)
+    return replace(task, vault=letters.vault), problems
+
+
+def withdraw_letters(task: ControllerTask[_OptionsT], request_id: str) -> list[str]:
+    """Withdraw the letters of a completed recovery request if the task exchanges letters, and return warnings."""
+    if not task.params["letters"]:
+        return []
+    return RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).withdraw()
+
+
+def _import_approval_files(
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[str]]:
     """Store the approvals of a recovery request that recovery agents sent as files (the option ``agent_files``).

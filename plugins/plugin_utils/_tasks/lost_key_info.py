@@ -121,6 +121,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "lost": plan.lost,
         "open_requests": reply.relay["requests"],
         "open_request_ids": plan.request_ids,
+        "open_request_problem": _explain_open_request_problem(task.host, reply.relay["requests"]),
         "unknown_host": unknown_host,
         "omitted_disks": omitted_disks,
         "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
@@ -183,6 +184,19 @@ def _explain_request_problem(
         f"{remedy}. Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key "
         "to another location."
     )
+
+
+def _explain_open_request_problem(host: str, requests: Sequence[protocol.PendingRequest]) -> str | None:
+    """Return why a recovery needs the ID of its request, or None if the host has exactly one open request."""
+    if not requests:
+        return (
+            f"{host} has no open recovery request: none was created with this keyops_state_dir, or it is complete or "
+            "has expired. Run the playbook request."
+        )
+    if len(requests) == 1:
+        return None
+    choices = [f"{row['request_id']} ({len(row['key_ids'])} key(s), until {row['expires']})" for row in requests]
+    return f"{host} has {len(requests)} open recovery requests. Set keyops_request_id to one of: {', '.join(choices)}."
 
 
 def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> str | None:

@@ -24,7 +24,6 @@ from typing import Any, TypeVar
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     MissingLibrary,
     ObjectNotFound,
-    OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import compute_freeze_id
@@ -44,7 +43,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
     DONE,
-    FAILED,
     STEPS,
     Letter,
     Step,
@@ -60,7 +58,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import Outbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import (
+    Outbox,
+    choose_directory,
+    create_directories,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -81,10 +83,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 _OptionsT = TypeVar("_OptionsT")
 
-#: By a letter's step, the action in the event log, where the two names differ.
-_EVENT_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
-#: By a reply's outcome, the outcome in the event log.
-_EVENT_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
 _BACKUPS_NOTE = "Earlier backups, deposits and letters still contain them."
 _FORGED_RECORD_PROBLEM = (
     "Old shares remain, because other records name them too. One of these records is forged, and no run can tell "
@@ -107,7 +105,9 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
-    directory = _prepare_letters_directory(task)
+    directory = choose_directory(task.vault, task.params["letters_dir"])
+    if directory and not task.check_mode:
+        create_directories(directory)
     event_log.require_not_migrated(task.vault)
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
@@ -130,28 +130,6 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     letters = work.write_letters(outbox)
     work.record_agent_states()
     return work.build_result(letters, outbox)
-
-
-def _prepare_letters_directory(task: ControllerTask[protocol.Options]) -> str | None:
-    """Return the directory for letters (files that ask a recovery agent to do something) and for their replies.
-
-    Its inbox and outbox are created, except in check mode. For a key archive in SQLite, the default is ``letters`` in
-    the database's directory. For an archive on a server it is None, and the letters are exchanged only through that
-    server.
-    """
-    directory = task.params["letters_dir"]
-    backend, _space, address = task.vault.address.partition(" ")
-    if directory and not os.path.isabs(directory):
-        raise OptionError("letters_dir: is not an absolute path")
-    if not directory:
-        if backend != "sqlite":
-            return None
-        directory = os.path.join(os.path.dirname(address), "letters")
-
-    if not task.check_mode:
-        for name in ("inbox", "outbox"):
-            safe_files.create_private_directory(f"{directory}/{name}")
-    return directory
 
 
 def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
@@ -253,17 +231,9 @@ class _Round:
         if (addressee, step) not in self._agenda.due_letters:
             return f"stale; {addressee.name} is no longer asked to {STEPS[step.name]}{reason}"
 
-        keys = []
-        if step.name != "prove":
-            scope = self._agenda.due_letters[addressee, step]
-            keys = [(key_id, f"agent {addressee.name}") for key_id in sorted(scope.key_ids)]
-        action = _EVENT_ACTIONS.get(step.name, step.name)
-        detail = (
-            f"{addressee.name} ({addressee.agent_id[:16]}) by letter {answer.letter_id[:12]} "
-            f"{step.subject_id} {answer.reason}"
-        )
-        self._write_event(action, _EVENT_OUTCOMES[answer.outcome], keys, " ".join(detail.split()))
-
+        if not self._task.check_mode:
+            key_ids = () if step.name == "prove" else self._agenda.due_letters[addressee, step].key_ids
+            replies.write_event(self._task.log, reply, key_ids)
         replies.store(self._task.vault, reply)
         if answer.outcome == DONE:
             del self._agenda.due_letters[addressee, step]

@@ -8,7 +8,7 @@
    except disk keys.
 2. Decide which of them can be requested.
 3. Have the host create and sign the request. A destination that violates the policy causes only a warning.
-4. Write the event, the request, and the files for agents who cannot reach the vault.
+4. Write the event, the request, and the letters, or the files for agents who cannot reach the vault.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     decisions,
     disk_requests,
@@ -53,6 +54,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -77,6 +80,7 @@ class ArchivedKeys:
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Create a recovery request on the owner's host, and store it in the vault."""
     _check_selection(task.params)
+    outbox.choose_directory(task.vault, task.params["letters_dir"])  # validates it before anything changes
     items = task.params["keys"]
     key_owner = task.params["key_owner"] or ""
     archived = None
@@ -126,12 +130,26 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "warnings": [*reply.warnings, *layer_warnings, *warnings],
     }
     if task.check_mode:
-        return result
+        return _write_letters(task, result)
 
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
     if disk_keys:
         _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
-    return _store_request(task, key_ids, reply.relay["envelope"], result, violations)
+    result = _store_request(task, key_ids, reply.relay["envelope"], result, violations)
+    return _write_letters(task, result)
+
+
+def _write_letters(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
+    """Write the letters of a stored request if the task asks for them, and return the updated task result."""
+    request_id = cast(protocol.ReturnValues, result)["request_id"]
+    if not task.params["letters"] or task.params["agent_files"] or not request_id:
+        return result
+    if task.check_mode and not task.vault.exists([paths.recovery_request(request_id)]):
+        return {**result, "changed": True}
+
+    dispatch = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).write()
+    changed = result["changed"] or dispatch.changed
+    return add_warnings({**result, "changed": changed, "letter_lines": dispatch.lines}, dispatch.warnings)
 
 
 def _warn_of_unextractable_keys(items: Iterable[protocol.KeyItem]) -> list[str]:

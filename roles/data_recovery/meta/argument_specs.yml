@@ -68,6 +68,10 @@ argument_specs:
         type: str
         choices: [fail, report]
         default: fail
+      keyops_letters_dir:
+        description: Directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
+        type: str
+        version_added: 1.2.0
       keyops_agent_files:
         description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str

@@ -13,6 +13,8 @@
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
+    letters: true
+    letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_request
 
@@ -27,14 +29,15 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_data_lines + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}"
+    msg: >-
+      {{ __keyops_data_lines + keyops_request.letter_lines | default([]) + [__keyops_data_next]
+         + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}
   vars:
     __keyops_data_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_data_owner }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
-      - Run the playbook agents for the letters, and tell the agents the code by telephone or in a meeting.
-      - "{{ __keyops_data_next }}"
+      - Tell the agents the code by telephone or in a meeting.
     __keyops_data_absent: "{{ __keyops_data_source_stats.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-
       {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else

@@ -16,6 +16,8 @@
       signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
       signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
+    letters: true
+    letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   check_mode: true
   register: __keyops_data_approved
@@ -42,6 +44,8 @@
         on_missing_key: "{{ keyops_data_on_missing_key }}"
         seal: *seal
         agent_files: "{{ keyops_agent_files | default(omit) }}"
+        letters: true
+        letters_dir: "{{ keyops_letters_dir | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_data_recovered
   always:

@@ -9,8 +9,8 @@ argument_specs:
     description:
       - The first run requests every archived key that the host has lost. When the recovery agents have approved, the next run
         restores the keys, with the modes, owners and certificates from C(keyops_keys).
-      - C(tasks_from=request.yml) only creates the recovery request. C(tasks_from=recover.yml) only restores the keys of
-        C(keyops_request_id).
+      - C(tasks_from=request.yml) only creates the recovery request and its letters. C(tasks_from=recover.yml) only reads the
+        replies and restores the keys of C(keyops_request_id), or of the host's only open request.
       - If the requester's signing key does not exist, it is generated with a self-signed certificate, which is renewed before it
         expires. An existing key and a CA-issued certificate are kept.
     options:
@@ -107,6 +107,10 @@ argument_specs:
       keyops_recover_into:
         description: One directory for all requested keys and their certificates, as in C(into) of the module key_recovery.
         type: dict
+      keyops_letters_dir:
+        description: Directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
+        type: str
+        version_added: 1.2.0
       keyops_agent_files:
         description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str

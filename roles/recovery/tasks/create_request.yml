@@ -18,6 +18,8 @@
     signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"
     signing_certificate: "{{ __keyops_signing_certificate }}"
     agent_files: "{{ keyops_agent_files | default(omit) }}"
+    letters: true
+    letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_reads_policy: true  # see recover.yml
@@ -25,21 +27,23 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg:
+    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + [__keyops_next_run] }}"
+  vars:
+    __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_request.key_owner }}{{ ' (' ~ keyops_request.volumes | join(', ') ~ ')' if keyops_request.volumes else '' }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
-      - When they have approved, run the playbook recover with -e keyops_request_id=ID{{ '' if keyops_request.volumes else ', or restore_host again' }}.
+    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
+    __keyops_file_lines:
       - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
-        or ('Agents read the request from the vault. Run the playbook agents for their letters.'
-        if lookup('keyops.lifecycle.vault', 'restorer').backend | default('sqlite') == 'openbao'
-        else 'The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
-        else 'Run the playbook agents: it writes their letters.') }}"
-  vars:
-    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
+        or ('The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
+        else '(check mode) No letter was written.') }}"
+    __keyops_next_run: >-
+      When they have approved, run the playbook {{ 'drill again' if __keyops_is_drill | default(false)
+      else 'recover' if keyops_request.volumes else 'recover, or restore_host again' }}.
 
 - name: Keep each owner's request for the summary and the role testing
   ansible.builtin.set_fact:

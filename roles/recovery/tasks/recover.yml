@@ -2,10 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+- name: Find the host's only open request
+  ansible.builtin.include_tasks: find_request.yml
+  when: keyops_request_id is not defined
+
 - name: Look up the destinations of the requested keys
   keyops.lifecycle.key_archive_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    request_id: "{{ keyops_request_id }}"
+    request_id: "{{ __keyops_request_id }}"
   register: __keyops_requested
   when: keyops_recover_keys is not defined and keyops_recover_into is not defined
 
@@ -39,10 +43,12 @@
     - name: Restore the keys
       keyops.lifecycle.key_recovery:
         vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-        request_id: "{{ keyops_request_id }}"
+        request_id: "{{ __keyops_request_id }}"
         keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_destinations) }}"
         into: "{{ keyops_recover_into | default(omit) }}"
         agent_files: "{{ keyops_agent_files | default(omit) }}"
+        letters: true
+        letters_dir: "{{ keyops_letters_dir | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       vars:
         # The action reads keyops_policy itself. In the option policy, a policy file that is missing would fail the task.

@@ -2,6 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+__keyops_request_id: "{{ keyops_request_id if keyops_request_id is defined else __keyops_pending.open_requests[0].request_id }}"
 # Check mode does not write a new certificate to the requester's file.
 __keyops_signing_certificate: >-
   {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}

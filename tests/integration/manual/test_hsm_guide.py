@@ -68,12 +68,8 @@ class Reader:
     def follow(self, section: str, index: int = 0) -> None:
         """Run the commands of one block, all of which must succeed."""
         for command in self.read_blocks(section, "console")[index].replace("\\\n", "").splitlines():
-            if "REQUEST_ID" in command:
-                with mock.patch.dict(os.environ, self.world.build_environment()):
-                    command = command.replace("REQUEST_ID", self.simulation.read_last_id("request_id"))
             run = _parse_command(command)
-            if run.playbook == "agents":
-                self.play(run)
+            if run.playbook == "recover":
                 for agent, letter in self.world.office.list_waiting_letters():
                     self.world.office.answer(agent, letter)
             outcome = self.play(run)

@@ -133,7 +133,6 @@ def test_the_tarball_has_the_whole_collection_and_the_example(team: Team) -> Non
 def test_two_operators_and_a_ci_job(team: Team) -> None:
     operator = team.clone("operator", "operator.env")
     officer = team.clone("officer", "operator.env")
-    officer.run("cp ~/../administrator/officer.env ~")
     job = team.clone("job", "ci.env")
 
     operator.run(*read_commands("4. Deploy"))
@@ -159,12 +158,11 @@ def _issue_card(team: Team, operator: Shell) -> None:
 
 def _lose_and_recover_key(team: Team, operator: Shell, officer: Shell) -> None:
     """Request the key in one account, and recover it in the other."""
-    request, send_letters, recover = read_commands("A key is lost")
+    request, recover = read_commands("A key is lost")
     lost = team.read_public_key("web1/uploads.key")
     (team.hosts / "web1/uploads.key").unlink()
 
-    officer.transcript += operator.run(request)  # the operator passes on the ID and the code
-    assert "Waiting for agent-1" in officer.run(send_letters, fails=True)
+    assert "can answer on the vault server" in operator.run(request)
     for agent in team.agents[:2]:
         answer = f"keyops-agent answer --dir {agent.folder}"
         (letter_id,) = re.findall(rf"(\w+)  {agent.name} is asked to approve", operator.run(answer))

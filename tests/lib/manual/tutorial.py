@@ -46,12 +46,11 @@ def read_steps() -> list[str]:
 
 def follow(shell: Shell, steps: list[str]) -> None:
     """Run the commands of all steps, and check their output."""
-    installed, enrolled, dummy, provisioned, status, lost, recovered, audited = map(shell.follow, steps)
+    installed, enrolled, dummy, provisioned, status, dummy, recovered, audited = map(shell.follow, steps)
     assert "was installed successfully" in installed, installed
     assert enrolled.count("Send to the officer") == 3, enrolled
     assert "mail1/mail.pem: OK" in provisioned and "mail1/tls.pem: OK" in provisioned, provisioned
     assert "1 recoverable (1 of them at risk), 0 not recoverable" in status, status
-    assert "KeyLost" in lost, lost
     assert "Meet me at noon." in recovered, recovered
     assert "KL003" in audited and "KL009" in audited, audited
     assert re.search("Note: .* were not checked: .*badkeys", audited), audited

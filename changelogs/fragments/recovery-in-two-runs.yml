@@ -1,0 +1,7 @@
+---
+minor_changes:
+  - request, recover, restore_host, recover_data, drill - they write the letters and read the replies, so a recovery needs no run of ``agents``.
+  - recover - ``keyops_request_id`` is optional if the host has one open recovery request.
+  - recovery_request, key_recovery, data_recovery - the options ``letters`` and ``letters_dir``.
+bugfixes:
+  - recover, restore_host - with a SQLite vault, the status and the audit no longer report a recovered key as not seen.

@@ -1,0 +1,139 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A recovery in two successful runs, through the real playbooks and keyops-agent."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+from simulation import drill
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+HOST = {"keyops_host": "host1", "keyops_reason": "a test"}
+
+
+class Site:
+    """One host that has lost its archived key, which has a certificate."""
+
+    def __init__(self, simulation):
+        self.world = simulation.world
+        self.office = self.world.office
+        self.host = self.world.add_host()
+        self.key = self.host.keys_dir / "mail.key"
+        request = {"path": str(self.host.keys_dir / "mail.csr"), "subject": "CN=mail"}
+        item = {"key": str(self.key), "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
+        self.host.variables["keyops_keys"] = [item]
+        self.run("provision")
+        self.key.unlink()
+
+    def play(self, playbook, check_mode=False, **variables):
+        self.world.clock.advance(minutes=1)
+        return playbooks.play(self.world.build_site(), Run(playbook, HOST | variables, check_mode=check_mode))
+
+    def run(self, playbook, **variables):
+        outcome = self.play(playbook, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def fail(self, playbook, text, **variables):
+        outcome = self.play(playbook, **variables)
+        assert not outcome.succeeded and text in outcome.message, outcome.message
+
+    def list_letters(self, step="approve"):
+        return [(agent, path) for agent, path in self.office.list_waiting_letters() if f"-{step}-" in path.name]
+
+    def answer(self, count, step="approve"):
+        for agent, letter in self.list_letters(step)[:count]:
+            self.office.answer(agent, letter)
+
+    def list_inbox(self):
+        return sorted(self.office.inbox.iterdir())
+
+
+@pytest.fixture(name="site")
+def _site(simulation, monkeypatch):
+    for name, value in simulation.world.build_environment().items():
+        monkeypatch.setenv(name, value)
+    return Site(simulation)
+
+
+@pytest.mark.system
+def test_request_writes_the_letters_and_recover_reads_the_replies(site):
+    site.fail("provision", "lost")
+    site.fail("recover", "host1 has no open recovery request")
+    site.run("request", check_mode=True)
+    assert not site.office.outbox.exists()
+    screen = site.run("request").screen
+    assert len(site.list_letters()) == 3 and all(path.name in screen for _agent, path in site.list_letters())
+    assert not site.run("request").changed
+
+    site.answer(2)
+    assert site.run("recover", check_mode=True).changed
+    assert len(site.list_inbox()) == 2 and not site.key.exists()
+    site.run("recover")
+
+    assert site.key.exists() and not site.list_inbox() and not site.list_letters()
+    status = drill.read_status_file(site.world)
+    assert not status["letters"] and not status["requests"]
+    assert status["certificates"]["counts"]["valid"] == 1 and not status["certificates"]["unknown"]
+
+
+@pytest.mark.system
+def test_a_later_decline_keeps_every_reply_out_of_the_vault(site):
+    site.run("request")
+    site.answer(2)
+    site.world.clock.advance(minutes=1)
+    site.office.answer(*site.list_letters()[0], declines=True)
+    site.fail("recover", "approved, and then DECLINED: I doubt it")
+    assert len(site.list_inbox()) == 3 and not site.key.exists()
+
+
+@pytest.mark.system
+def test_a_lost_agent_gets_no_letter_and_the_reply_is_not_stored(site):
+    site.run("request")
+    agent, letter = site.list_letters()[0]
+    kept = Path(shutil.copy(letter, site.world.desk))
+    site.office.lost.append(agent.name)
+    site.play("agents")
+    site.run("request")
+    assert agent not in dict(site.list_letters())
+
+    site.office.answer(agent, kept)
+    site.answer(1)
+    site.fail("recover", f"{agent.name} is no longer asked to approve")
+
+
+@pytest.mark.full
+def test_other_letters_and_replies_are_left_for_the_playbook_agents(site):
+    site.play("agents")
+    proofs = site.list_letters("prove")
+    site.run("request")
+    approvals = site.list_letters()
+    site.play("agents")
+    assert site.list_letters() == approvals and site.list_letters("prove") == proofs
+
+    site.answer(3, "prove")
+    site.answer(2)
+    site.run("recover")
+    assert len(site.list_inbox()) == 3 and site.list_letters("prove") == proofs
+    site.run("agents")
+
+
+@pytest.mark.full
+def test_several_open_requests_need_an_id(site):
+    site.run("request")
+    site.run("request", keyops_reason="another reason")
+    site.fail("recover", "host1 has 2 open recovery requests. Set keyops_request_id")
+
+
+@pytest.mark.full
+def test_restore_host_takes_two_runs(site):
+    site.run("restore_host")
+    site.answer(2)
+    site.run("restore_host")
+    assert site.key.exists() and not site.list_letters()
