@@ -89,6 +89,14 @@ options:
             with the certificate, as the role P(keyops.lifecycle.rotate#role) does.
         type: int
         default: 0
+      replace_placeholder:
+        description:
+          - Replace a valid self-signed certificate, instead of warning of it, if O(keys[].issuer_id) names another
+            issuer than V(self_signed). The certificate of a key with O(keys[].usage=certificate_signing) is kept.
+          - The roles set this for the keys that have a C(purpose).
+        type: bool
+        default: false
+        version_added: 1.2.0
       replaces:
         description: For an ACME issuer, the identifier of the certificate that the new one replaces (RFC 9773).
         type: str

@@ -233,6 +233,14 @@ options:
           - Data encrypted to such a key is then permanently lost.
         type: bool
         default: false
+      certificate_authority:
+        description:
+          - The key is a CA's. If it is missing, but O(keys[].certificate) exists or O(vault) knows the key, it is lost;
+            see O(keys[].lost).
+          - The roles set this for keys with C(purpose=ca).
+        type: bool
+        default: false
+        version_added: 1.2.0
       lost:
         description:
           - What to do if the key is missing but O(vault) has an archived key for this location, or knows that a

@@ -38,6 +38,7 @@ class KeyItem(SignerRequestOptions):
     days: int | None
     renew: bool
     renew_days: int
+    replace_placeholder: bool
     replaces: str | None
     rotation_dir: str | None
 

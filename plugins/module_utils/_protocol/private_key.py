@@ -29,6 +29,7 @@ class KeyItem(ExistingKeyItem):
     group: str | None
     destroy_unarchived: bool
     lost: str
+    certificate_authority: bool
     certificate: str | None
     certificates: list[str]
     pin: str | None
@@ -117,7 +118,7 @@ class ProvisionReply(TypedDict, total=False):
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).
     proofs: dict[str, str]
-    #: By key reference, the ID of each missing key that a receipt expects.
+    #: By key reference, the ID of each missing key that a receipt, or a CA's own certificate, expects.
     receipted: dict[str, str]
     #: The base64 certificates of the keys that are kept.
     certificates: list[str]

@@ -93,6 +93,7 @@ def _provision(
         receipts, warnings = _receipts.read_all(state_dir)
     declared = [*(spec.key for spec in specs), *request.get("others", ())]
     receipted = _receipts.find_expected_keys(receipts, missing, declared)
+    receipted.update(_find_certified_ca_keys(task.params["keys"], missing))
     expected_locations.update(receipted)
 
     decisions = []
@@ -141,6 +142,22 @@ def _provision(
         if certificates:
             reply["certificates"] = certificates
     return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
+
+
+def _find_certified_ca_keys(items: Sequence[protocol.KeyItem], missing: Collection[str]) -> dict[str, str]:
+    """Return, by location, the ID of each missing key of a CA whose certificate shows that it has existed."""
+    key_ids = {}
+    for item in items:
+        path = item["certificate"]
+        if not (item["certificate_authority"] and path and item["state"] == "present" and item["key"] in missing):
+            continue
+        # Not at the top: few keys are a CA's.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+
+        file = certificate_files.read(path, item["passphrase"])
+        if file and file.certificates:
+            key_ids[item["key"]] = file.certificates[0].key_id
+    return key_ids
 
 
 def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -236,12 +237,17 @@ def require_none(
 
 
 def _describe_lost_ca_key(key: str, key_id: str) -> str:
-    """Return the error message for a CA's key that its token no longer has."""
-    attach = offer("Attach the token that has it, and run this again", "correct")
+    """Return the error message for a CA's key that is missing."""
+    if KeyLocation.parse(key).file:
+        holder = "file"
+        bring_back = offer("Restore the file, and run this again", "restore_file", path=key)
+    else:
+        holder = "token"
+        bring_back = offer("Attach the token that has it, and run this again", "correct")
     start_anew = offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
     return (
         f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
-        f"keys were processed. A signing key is never archived. {attach}. If that token is gone for good, "
+        f"keys were processed. A signing key is never archived. {bring_back}. If that {holder} is gone for good, "
         f"{start_anew}, which needs a new CA certificate."
     )
 

@@ -5,6 +5,7 @@
 """Notice that a token no longer has keys that are not archived, as when it was replaced or its store is not mounted.
 
 - A CA's key is lost. Nothing can recover it, but its token may return, and a new key would start another CA.
+- So is a key file with the option ``certificate_authority``.
 - Any other key is generated again, with a warning.
 
 The host's journal (token_users.py) has the former keys. For keys that an earlier release generated, the signing
@@ -51,16 +52,32 @@ def find_former(vault: Vault | None, host: str, items: Sequence[KeyItem], others
     return {item["key"]: known[item["key"]] for item in wanted if known.get(item["key"])}
 
 
+def find_former_ca_files(vault: Vault | None, host: str, items: Sequence[KeyItem]) -> dict[str, str]:
+    """Return, by path, the ID of the key that the host last had for each CA in a file. It may lack the certificate."""
+    ca_items = [item for item in items if item["certificate_authority"] and item["state"] == "present"]
+    paths = [item["key"] for item in ca_items if not token_users.is_tracked(item["key"])]
+    if vault is None or not paths:
+        return {}
+
+    observed = observed_keys.read_all(vault, [host])[host]
+    key_ids = {}
+    for path in observed.keys() & set(paths):
+        certificate = observed[path].certificate
+        # A run that finds the key missing forgets its certificate. Only then is the whole register read.
+        key_ids[path] = certificate.key_id if certificate else _read_registered_ca_keys(vault, host).get(path, "")
+    return {path: key_id for path, key_id in key_ids.items() if key_id}
+
+
 def _select(key_ids: Mapping[str, str], declared: Iterable[str]) -> dict[str, str]:
     """Return the key IDs of the declared locations, from those by stored location."""
     return {location: key_ids[stored] for location, stored in spellings.match(declared, key_ids).items()}
 
 
 def _read_registered_ca_keys(vault: Vault, host: str) -> dict[str, str]:
-    """Return, by location, the ID of the host's latest CA key on a token; empty if it was removed on purpose."""
+    """Return, by location, the ID of the host's latest CA key; empty if it was removed on purpose."""
     key_ids = {}
     for entry in sorted(signing_register.iterate_proven(vault, host), key=lambda entry: entry.created):
-        if entry.usage == _CA_USAGE and token_users.is_tracked(entry.place):
+        if entry.usage == _CA_USAGE:
             key_ids[entry.place] = entry.key_id
     if not key_ids:
         return {}

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_con
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, unsigned_csr, usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, server_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, placeholders, server_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
 
@@ -192,6 +192,8 @@ def evaluate_current_certificate(
         return None, f"the current certificate cannot be kept: {error}"
     if current.facts.key_id != key_id:
         return current, "the current certificate belongs to another key"
+    if item["replace_placeholder"] and _is_placeholder(current, csr, inspection, item):
+        return current, "the current certificate is a self-signed placeholder"
     if csr is None:  # check mode, before the key's first CSR
         return current, ""
 
@@ -211,6 +213,12 @@ def evaluate_current_certificate(
     if current.is_due(datetime.timedelta(days=item["renew_days"])):
         return current, f"the current certificate expires at {current.description['not_after']}"
     return current, ""
+
+
+def _is_placeholder(current: IssuedCertificate, csr: HostCsr | None, inspection: InspectionRow, item: KeyItem) -> bool:
+    usage = csr.usage if csr else item["usage"]
+    needs_ca = placeholders.must_come_from_ca(usage, item["issuer_id"], inspection["issuer_id"])
+    return needs_ca and current.description["self_signed"]
 
 
 def _list_equivalent_csrs(csr: HostCsr, item: KeyItem) -> list[HostCsr]:
@@ -275,7 +283,7 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     """Yield warnings about a key's current certificate, which is kept although it differs from the inventory.
 
     They concern a certificate that the library cannot parse; one that another tool installed, if its names or extended
-    key usages differ from the CSR; and one from another CA than the configured one.
+    key usages differ from the CSR; a placeholder; and one from another CA than the configured one.
     """
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
@@ -293,6 +301,8 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
             )
 
     current_issuer = inspection["issuer_id"]
+    if not current_issuer and _is_placeholder(current, csr, inspection, item):
+        yield placeholders.explain_kept(item["certificate"], csr.content.key_id)
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
         yield (
             f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "

@@ -133,6 +133,8 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
     item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
     if key.get("usage"):
         item["usage"] = key["usage"]
+    if key.get("purpose"):
+        item["replace_placeholder"] = True
     if key.get("rotation_dir"):
         item["rotation_dir"] = key["rotation_dir"]
     if KeyLocation.parse(str(key.get("key"))).capabilities.may_refuse_rotation:

@@ -254,6 +254,8 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
         options.update(_derive_csr_options(item))
     elif module == "private_key":
         options.update(_derive_generation_options(item))
+        if is_ca(item, issuer) and "place" not in item:  # a successor has certified nothing yet
+            options["certificate_authority"] = True
     elif module == "key_services" and "path" in item.get("request", {}):
         options["request"] = item["request"]["path"]
     elif module == "key_rotation":
@@ -261,6 +263,15 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
         if issuer is not None:
             options.update(registry.load(issuer).describe_for_rotation())
     return options
+
+
+def is_ca(item: DeclaredKey, issuer: Mapping[str, Any] | None) -> bool:
+    """Return whether an item is a CA whose missing key is lost: it has that purpose, or signs its own certificate.
+
+    Released plays rely on a new key for any other missing key file.
+    """
+    is_self_signed = issuer is not None and _options.SELF_SIGNED in issuer
+    return item.get("usage") == "certificate_signing" and (bool(item.get("purpose")) or is_self_signed)
 
 
 def _derive_csr_options(item: DeclaredKey) -> ModuleItem:

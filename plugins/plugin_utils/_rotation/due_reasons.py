@@ -75,6 +75,8 @@ def find_certificate_reasons(
     if certificate.issuer_id and options.issuer_id and certificate.issuer_id != options.issuer_id:
         issuer = escape_controls(certificate.issuer_id)
         yield Reason(f"its certificate is from the issuer {issuer}, and {options.issuer_id} is wanted")
+    elif certificate.is_placeholder and options.replaces_placeholder:
+        yield Reason("its certificate is a self-signed placeholder")
 
 
 def _find_leaf_expiry(options: KeyOptions, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:

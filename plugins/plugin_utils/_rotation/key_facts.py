@@ -28,6 +28,8 @@ class KeyOptions:
         can_certify: Whether the run can obtain a certificate: the item has a CSR and an issuer.
         issuer_id: The identity of the desired issuer, if it is known.
         issuer_not_after: The earliest expiry in that issuer's own chain, if it is known.
+        replaces_placeholder: Whether a self-signed placeholder makes the key due, instead of causing a warning.
+        is_ca: Whether provisioning reports the key as lost if it is missing, because it is a CA's.
     """
 
     key: str
@@ -38,6 +40,8 @@ class KeyOptions:
     issuer_not_after: datetime.datetime | None = None
     reuse_key: bool = False
     split_shared: bool = False
+    replaces_placeholder: bool = False
+    is_ca: bool = False
 
 
 @dataclass(frozen=True)
@@ -49,6 +53,7 @@ class InstalledCertificate:
         issuer_id: The identity of its issuer, if this collection installed it.
         renew_after: The time from which its CA asks for renewal (RFC 9773).
         is_revoked: Whether the vault or the CA's records say that it is revoked.
+        is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
     """
 
     not_before: datetime.datetime
@@ -57,6 +62,7 @@ class InstalledCertificate:
     issuer_id: str | None = None
     renew_after: datetime.datetime | None = None
     is_revoked: bool = False
+    is_placeholder: bool = False
 
     @property
     def end(self) -> datetime.datetime:

@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import placeholders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.due_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
@@ -164,6 +165,9 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     if host.successor is None and host.has_public_files:
         restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
         generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
+        if options.is_ca:
+            text = "start a new CA with 'lost: replace' in keyops_keys and the playbook provision"
+            generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
         remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
         message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
         return KeyPlan("missing", problem=KeyNotFound(message))
@@ -187,6 +191,8 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
     if options.certificate and host.certificate is None:
         remedy = _offer_manual_certificate(options)
         messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
+    if options.certificate and host.certificate and host.certificate.is_placeholder:
+        messages.append(placeholders.explain_kept(options.certificate, str(host.key_id)))
     return replace(plan, warnings=tuple(messages))
 
 

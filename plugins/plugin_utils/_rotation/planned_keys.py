@@ -12,14 +12,16 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes, placeholders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     fresh_successors,
@@ -287,6 +289,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
             is_revoked=key.is_revoked,
+            is_placeholder=_has_placeholder(key),
         )
     successor = None
     if row["next_key_id"]:
@@ -311,6 +314,19 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
     )
+
+
+def _has_placeholder(key: InspectedKey) -> bool:
+    row = key.row
+    usage = key.item["usage"] or row["usage"]
+    installed_issuer_id = row["issuer_id"] or key.noted_issuer_id
+    if not row["leaf"] or not placeholders.must_come_from_ca(usage, key.options.issuer_id, installed_issuer_id):
+        return False
+    try:
+        leaf = certificate_reading.read_tolerantly(bytes.fromhex(row["leaf"]), "")
+        return describe.describe_certificate(leaf)["self_signed"]
+    except FormatError:  # the host has read its dates, which is all that the rest of the plan needs
+        return False
 
 
 def _needs_revocation(row: CheckedRow) -> bool:

@@ -122,6 +122,14 @@ class RotationItems:
         has_path = bool(self.rotated[key]["certificate"])
         return has_path and "request" in item and bool(item.get("issuer", self._renewal_issuer))
 
+    def has_purpose(self, key: str) -> bool:
+        """Return whether a key's item has the option ``purpose``."""
+        return bool(self._declared[key].get("purpose"))
+
+    def is_ca(self, key: str) -> bool:
+        """Return whether a key is a CA's that is never generated again unasked."""
+        return declared_keys.is_ca(typed.normalize_declared_key(self._declared[key]), self.get_issuer(key))
+
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""
         item = typed.normalize_declared_key(self._declared[key])

@@ -144,6 +144,8 @@ class RotationState:
             planned_keys.build_options(item),
             can_certify=self.items.can_renew(key),
             issuer_not_after=self.upkeep.not_after.get(key),
+            replaces_placeholder=self.items.has_purpose(key),
+            is_ca=self.items.is_ca(key),
         )
         progress = self.progress.of(key)
         return InspectedKey(

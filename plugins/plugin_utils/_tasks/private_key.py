@@ -6,7 +6,7 @@
 
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
-   The same applies to a CA's key on a token (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
+   The same applies to a CA's key (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
    destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
@@ -93,6 +93,7 @@ def run(
     former = unarchived_keys.find_former(task.vault, task.host, task.params["keys"], task.other_locations)
     former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
     ca_keys = unarchived_keys.select_ca_keys(task.params["keys"], former)
+    ca_keys.update(unarchived_keys.find_former_ca_files(task.vault, task.host, task.params["keys"]))
     shared_items = [item for item in task.params["keys"] if item["shared_hsm"] and item["state"] == "present"]
     bound_items = [item for item in shared_items if item["lost"] != "replace"]
     if_missing = _find_conflicts(task, bound_items, {item["key"]: None for item in bound_items})
@@ -134,8 +135,9 @@ def run(
             raise HostFailed({**result, "failed": True, "msg": message, "error_class": "KeyLost"})
 
     lost = expected.find_lost(reply.results)
+    ca_locations = {*ca_keys, *(item["key"] for item in task.params["keys"] if item["certificate_authority"])}
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
-        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result, ca_keys)
+        lost_keys.require_none(task.vault, task.host, task.inventory, lost, result, ca_locations)
     return result
 
 

@@ -33,6 +33,7 @@ VALUES = {
 #: Suboptions that are not copied from an item, with their source.
 NOT_FROM_ITEM = {
     "csr": {"mode": "request", "owner": "request", "group": "request"},
+    "private_key": {"certificate_authority": "purpose"},
     "key_rotation": {"acme": "issuer"},
     "key_recovery": {"key_id": "the vault"},
     "recovery_request": {"key_id": "the vault"},

@@ -66,7 +66,7 @@ def create_with_openssl(item, subject, *options):
 
 @pytest.mark.parametrize(
     "algorithm",
-    ["ec-p256", *(pytest.param(name, marks=pytest.mark.system) for name in ("ec-p384", "ed25519", "rsa-2048"))],
+    ["ec-p256", *(pytest.param(name, marks=pytest.mark.full) for name in ("ec-p384", "ed25519", "rsa-2048"))],
 )
 def test_a_key_signs_its_own_certificate_once(bench, algorithm):
     item = declare(bench, algorithm=algorithm)
@@ -127,4 +127,70 @@ def test_a_root_serves_the_issuer_authority_and_is_not_renamed(bench):
 
     root["request"]["subject"] = "CN=mistyped"
     assert "Set request.subject to CN=root.example.com" in provision(bench, root)["msg"]
+    assert read(root) == first
+
+
+def declare_short(bench, purpose, **options):
+    files = {"key": str(bench.host.folder / "www.key"), "certificate": str(bench.host.folder / "www.pem")}
+    return {**files, "purpose": purpose, "names": ["www.example.com"], "algorithm": "ec-p256", **options}
+
+
+@pytest.mark.parametrize("store", ["file", pytest.param("token", marks=pytest.mark.full)])
+def test_the_certificate_shows_that_the_key_of_a_root_is_lost(bench, store):
+    root = declare_short(bench, "ca", **({**bench.use_token(), "usage": None} if store == "token" else {}))
+    provision(bench, root, vault=None)
+    first = read(root)
+    if store == "token":
+        bench.token.remove("www", "ops")
+    else:
+        Path(root["key"]).unlink()
+
+    result = provision(bench, root, vault=None)
+    assert result["error_class"] == "KeyLost" and f"If that {store} is gone" in result["msg"]
+    assert result["generated"]["results"][0]["key_id"] is None
+    assert read(root) == first
+
+    assert not provision(bench, {**root, "lost": "replace"}, vault=None).get("failed")
+    assert read(root).public_key() != first.public_key()
+
+
+@pytest.mark.system
+def test_the_vault_shows_that_a_root_is_lost_with_its_certificate(bench):
+    root = declare_short(bench, "ca")
+    provision(bench, root)
+    Path(root["key"]).unlink()
+    Path(root["certificate"]).unlink()
+
+    for _run in range(2):
+        assert provision(bench, root)["error_class"] == "KeyLost"
+    assert "lost: replace" in bench.run("rotated_keys", {"keys": [root], "issuer": "self_signed"})["msg"]
+    assert not Path(root["key"]).exists()
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("action", ["provisioned_keys", "rotated_keys"])
+def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, action):
+    bench.create_vault()
+    item = declare(bench)
+    placeholder = create_with_openssl(item, "/CN=www.example.com")
+
+    def run(declared):
+        return bench.succeed(action, keys=[declared], issuer=bench.issuer, key_owner="owner")
+
+    assert "is self-signed, and stays in service" in " ".join(run(item)["warnings"])
+    run(declare_short(bench, "tls_server", issuer="self_signed"))
+    assert read(item) == placeholder
+
+    assert run(declare_short(bench, "tls_server"))["changed"]
+    verify(item, bench.issuer["authority"])
+    assert not run(declare_short(bench, "tls_server"))["changed"]
+
+
+@pytest.mark.parametrize("action", ["provisioned_keys", "rotated_keys"])
+def test_a_root_is_no_placeholder(bench, action):
+    bench.create_vault()
+    root = declare_short(bench, "ca")
+    first = create_with_openssl(root, "/CN=www.example.com")
+    result = bench.succeed(action, keys=[root], issuer=bench.issuer, key_owner="owner")
+    assert "self-signed" not in " ".join(result.get("warnings", ()))
     assert read(root) == first

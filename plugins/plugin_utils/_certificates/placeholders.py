@@ -1,0 +1,34 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recognize a placeholder: a self-signed certificate where the inventory asks for one from a CA.
+
+A package or a role often installs one, so that a service can start. It is replaced if its item has a ``purpose``;
+otherwise there is a warning. A root is never a placeholder. That is decided by the key's usage, and not by the
+certificate, because ``openssl req -x509`` marks every certificate as a CA's.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
+
+
+def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed_issuer_id: str | None) -> bool:
+    """Return whether a key's certificate is a placeholder if it is self-signed.
+
+    Args:
+        wanted_issuer_id: The identity of the configured issuer, if there is one.
+        installed_issuer_id: The identity of the certificate's issuer, if this collection installed it.
+    """
+    if usage == "certificate_signing" or not wanted_issuer_id or wanted_issuer_id == SELF_SIGNED:
+        return False
+    return not installed_issuer_id or installed_issuer_id == SELF_SIGNED
+
+
+def explain_kept(path: str, key_id: str) -> str:
+    """Return the warning about a placeholder that stays in service."""
+    return (
+        f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace it, "
+        f"give the key a purpose in keyops_keys, or run the playbook rotate with -e keyops_rotate_key_ids={key_id}"
+    )
