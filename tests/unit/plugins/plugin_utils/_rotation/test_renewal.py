@@ -541,6 +541,15 @@ def test_a_service_that_one_key_left_failed_is_awaited_for_its_other_keys(site):
     assert "web is not running" in site.replace(second)["msg"] and read_id(second) == old_id
 
 
+def test_no_successor_is_generated_for_an_item_with_a_mistake(site):
+    item = site.item("www")
+    site.provision(item)
+    files = set(Path(item["key"]).parent.rglob("*.key*"))
+    item["request"]["subject_alt_name"] = ["www.example.com"]
+    assert "write DNS:www.example.com" in site.replace(item)["msg"]
+    assert set(Path(item["key"]).parent.rglob("*.key*")) == files
+
+
 def test_an_unrelated_mistake_does_not_keep_a_stolen_key_in_use(site):
     stolen, damaged, mistyped = (site.item(name, reload=["web"]) for name in ("stolen", "damaged", "mistyped"))
     site.start(stolen, damaged, mistyped)
