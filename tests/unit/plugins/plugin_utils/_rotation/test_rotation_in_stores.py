@@ -170,7 +170,7 @@ def test_evidence_about_a_successor_on_a_token_is_its_own_certificate():
     assert removal["certificates"] == ["/etc/www.pem.next"]
 
 
-@pytest.mark.system
+@pytest.mark.full
 def test_a_short_item_on_a_token_needs_only_the_path_of_its_certificate(host, tmp_path):
     directory = tmp_path / "app" / "tls"
     item = host.key("www", purpose="tls_server", names=["www.example.com"], certificate=str(directory / "www.pem"))
