@@ -52,7 +52,8 @@ def describe_csr(item, algorithm="ec-p256"):
 
 @pytest.mark.parametrize("module", declared_keys.MODULES)
 def test_each_module_gets_the_same_from_both_forms(module):
-    assert select(SHORT, module) == select(LONG, module)
+    only_with_purpose = {"replace_placeholder": True} if module == "key_certificate" else {}
+    assert select(SHORT, module) == [{**item, **only_with_purpose} for item in select(LONG, module)]
 
 
 def test_expanding_again_changes_nothing_and_keeps_the_purpose():
