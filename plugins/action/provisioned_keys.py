@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
@@ -50,7 +51,8 @@ class ActionModule(LifecycleAction):
         return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
-        result = run(task, self._declared)
+        cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
+        result = run(task, self._declared, cas if self._declared else None)
         if any(item["format"] == "age" for item in task.params["generate"]):
             # A released result that only age keys have. It is a fact, so that other hosts and later plays can read it
             # without a further task on every host.

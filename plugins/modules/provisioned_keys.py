@@ -119,7 +119,8 @@ requested:
 certified:
   description: >-
     What M(keyops.lifecycle.key_certificate) returns for O(certify). Its member C(waiting) has the CSRs of issuers that
-    require further tasks; the role P(keyops.lifecycle.provision#role) runs those.
+    require further tasks; the role P(keyops.lifecycle.provision#role) runs those. With O(keys), each has a
+    C(round), which is higher than that of its CA's own CSR.
   returned: when this step was reached
   type: dict
   version_added: 1.0.0

@@ -84,6 +84,11 @@ class RunMemory:
 _run = RunMemory()
 
 
+def get_memory() -> RunMemory:
+    """Return what the workers of this run share."""
+    return _run
+
+
 @dataclass(frozen=True)
 class _Scope:
     """The tokens of a host, or one token of a shared HSM; ``name`` is that of the host or the HSM."""

@@ -64,12 +64,17 @@ def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[Key
 
 
 def find_issuer_errors(
-    items: Sequence[KeyItem], policy: object, playbook_dir: str, decrypt: bool
+    items: Sequence[KeyItem],
+    policy: object,
+    playbook_dir: str,
+    decrypt: bool,
+    ca_obstacles: Mapping[str, str] | None = None,
 ) -> dict[str, ErrorRow]:
     """Return, by key reference, why an item's issuer will not provide an acceptable certificate.
 
     Args:
         decrypt: Also verify the passphrases of the issuers' keys, which is slow.
+        ca_obstacles: See ``CheckContext``.
     """
     checked: list[tuple[object, str | None, ErrorRow | None]] = []
     errors = {}
@@ -79,7 +84,9 @@ def find_issuer_errors(
         error = known[0] if known else None
         if not known:
             try:
-                registry.load(issuer).check(CheckContext(item["usage"], policy, playbook_dir, decrypt))
+                registry.load(issuer).check(
+                    CheckContext(item["usage"], policy, playbook_dir, decrypt, ca_obstacles or {})
+                )
             except KeyopsError as refusal:
                 error = build_error_row(refusal)
             checked.append((issuer, item["usage"], error))

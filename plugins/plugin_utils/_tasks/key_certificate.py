@@ -318,7 +318,7 @@ def _check_issuer(
     """Return a failed reply if it is known in advance that a CA cannot or must not certify such keys, and warnings."""
     try:
         issuer = registry.load(settings)
-        issuer.check(CheckContext(usage, task.policy, task.playbook_dir))
+        issuer.check(CheckContext(usage, task.policy, task.playbook_dir, ca_obstacles=task.ca_obstacles))
         return None, issuer.check_signing_key(task.policy, task.playbook_dir, is_first=not is_renewal)
     except KeyopsError as error:
         return issuing.IssuerReply(error=str(error), error_class=type(error).__name__), []

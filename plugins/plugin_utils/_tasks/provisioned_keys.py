@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -73,6 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import dis
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
+    ca_order,
     first_certificates,
     isolation,
     item_mistakes,
@@ -102,20 +104,21 @@ _Task = ControllerTask[Options]
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
 
-def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
+def run(task: _Task, declared: Sequence[object] = (), cas: DeclaredCas | None = None) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the modules.
 
-    ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped.
+    ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped. ``cas`` has
+    the CAs that the inventory declares, which are certified first (ca_order.py).
 
     Raises:
         HostFailed: A step failed for a key or for all; the result includes everything that was done.
     """
     if not task.params["disks"]:
-        return _run_for_keys(task, declared)
+        return _run_for_keys(task, declared, cas)
 
     disk_keys.validate(task)
     shared_call = SharedCall(task.send, task.params["disks"])
-    result = isolation.capture_failure(lambda: _run_for_keys(replace(task, send=shared_call), declared))
+    result = isolation.capture_failure(lambda: _run_for_keys(replace(task, send=shared_call), declared, cas))
     if "certified" in result:  # otherwise the host, the vault or the inventory has a problem
         no_keys: dict[str, Any] = {option: [] for option in KEYS_OPTION_BY_MODULE.values()}
         without_keys = partial(task.send, other_keys=[], **no_keys)
@@ -126,7 +129,7 @@ def run(task: _Task, declared: Sequence[object] = ()) -> TaskResult:
     return result
 
 
-def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
+def _run_for_keys(task: _Task, declared: Sequence[object], cas: DeclaredCas | None) -> TaskResult:
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)
@@ -136,8 +139,10 @@ def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
         expected = {} if task.vault is None else location_notes.find_expected(task.vault, task.host)
         task = replace(task, expected=expected)
 
-    host, outcome, unfinished = _provision(task)
+    host, outcome, unfinished = _provision(_await_new_cas(task, cas))
     result = pass_results.combine(outcome)
+    if cas is not None:
+        ca_order.assign_rounds(result, task.params["certify"], cas)
     for path, recipients in result.get("archived", {}).get("recipients", {}).items():
         task.show(escape_controls(f"{task.host}: the recipient of {path} is {recipients[0]}"))
     if unfinished:
@@ -158,6 +163,14 @@ def _run_for_keys(task: _Task, declared: Sequence[object]) -> TaskResult:
     if result.get("failed"):
         raise HostFailed(result)
     return result
+
+
+def _await_new_cas(task: _Task, cas: DeclaredCas | None) -> _Task:
+    """Return the task in which CSRs wait for the CAs that this run creates on the controller."""
+    if cas is None:
+        return task
+    new_cas = ca_order.plan_new_cas(task.params["certify"], cas, task.playbook_dir)
+    return replace(task, params={**task.params, "certify": new_cas.items}, ca_obstacles=new_cas.obstacles)
 
 
 def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _Task:
@@ -204,7 +217,9 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     locations = [item["key"] for item in items["private_key"]]
     expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
     candidates = first_certificates.list_candidates(items, expected.in_task)
-    issuer_errors = first_certificates.find_issuer_errors(candidates, task.policy, task.playbook_dir, decrypt=False)
+    issuer_errors = first_certificates.find_issuer_errors(
+        candidates, task.policy, task.playbook_dir, decrypt=False, ca_obstacles=task.ca_obstacles
+    )
     issuer_errors.update(first_certificates.find_unsupported_keys(candidates, items))
     staged_paths = first_certificates.find_staged_paths(candidates, [item["key"] for item in items["key_archive"]])
     ordinary = [item for item in candidates if not rotation_files.is_successor_name(item["certificate"])]

@@ -8,6 +8,7 @@
 - name: Clear the problems of an earlier run of the role
   ansible.builtin.set_fact:
     __keyops_certify_problems: {}
+  when: __keyops_ca_round | default(0) == 0  # provision includes this file once for each level of CAs
 
 - name: Submit the CSRs of all hosts in one batch per CA
   ansible.builtin.include_tasks: batches.yml
@@ -28,4 +29,7 @@
     msg: >-
       {%- for key, cause in __keyops_certify_problems.items() -%}
       {{ '' if key in __keyops_certified | default([]) else 'No certificate for ' }}{{ key }}: {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
-  when: __keyops_certify_problems | length > 0 and __keyops_defers_failure is undefined  # rotate fails at its own end
+  when:
+    - __keyops_certify_problems | length > 0
+    - __keyops_defers_failure is undefined  # rotate fails at its own end
+    - not (__keyops_has_next_round | default(false) | bool)

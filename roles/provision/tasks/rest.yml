@@ -16,13 +16,18 @@
 
     - name: Certify, and notify the services even if some certificates were refused
       block:
+        # CAs come first. Every host starts with round 0, even if that is empty, so that all hosts take the rounds in the same order.
         - name: Obtain the certificates that require further tasks
           ansible.builtin.include_role:
             name: keyops.lifecycle.certify
             tasks_from: waiting.yml
+          loop: "{{ range(__keyops_last_ca_round | int + 1) | list }}"
+          loop_control:
+            loop_var: __keyops_ca_round
           vars:
-            keyops_certify_keys: "{{ keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting) }}"
-            __keyops_waiting_rows: "{{ __keyops_waiting }}"
+            keyops_certify_keys: "{{ keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
+            __keyops_waiting_rows: "{{ __keyops_waiting | selectattr('round', 'eq', __keyops_ca_round) | list }}"
+            __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
             __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
           when: __keyops_waiting | length > 0
       always:

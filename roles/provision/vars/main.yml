@@ -5,6 +5,7 @@
 __keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else keyops_keys }}"
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
+__keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | list) | max }}"
 # Whether the keys themselves need further tasks, and not only their services.
 __keyops_is_unfinished: >-
   {{ (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))

@@ -7,10 +7,14 @@
 from __future__ import annotations
 
 import importlib
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
 from issuers.authorities import authority, verify_with_openssl
+from issuers.new_fleet import NewFleet, build_issuer
 from plays import story
 
 REQUESTS = [
@@ -23,15 +27,60 @@ REQUESTS = [
     ("signature", "ec-p256", {"subject": "CN=TSA", "extended_key_usage": ["timeStamping"]}),
 ]
 URLS = {name: f"http://pki.example.com/{name}" for name in ("crl_url", "ca_issuers_url", "ocsp_url")}
+PURPOSES = [
+    ("tls_server", "ec-p256", ["www.example.com", "192.0.2.7"]),
+    ("tls_server", "rsa-2048", ["example.com"]),  # no wildcard: RFC 5280 does not define them
+    ("tls_client", "ec-p256", ["client.example.com"]),
+    (["tls_server", "tls_client"], "ed25519", ["node.example.com"]),
+    ("smime_encryption", "rsa-2048", ["anna@example.com"]),
+    ("smime_encryption", "ec-p256", ["ben@example.com"]),
+    ("smime_signing", "ec-p256", ["anna@example.com"]),
+    ("code_signing", "ec-p256", ["Example Releases"]),
+]
 
 
-def test_certificates_and_crls(tmp_path: Path, capsys: pytest.CaptureFixture) -> None:
+@pytest.fixture(name="lint")
+def _lint(capsys: pytest.CaptureFixture) -> Callable[..., None]:
     def lint(command: str, *arguments: object) -> None:
         findings = importlib.import_module(f"pkilint.bin.{command}").main(
             ["lint", "-s", "WARNING", *map(str, arguments)]
         )
         assert findings == 0, (arguments, capsys.readouterr().out)
 
+    return lint
+
+
+@pytest.mark.full
+def test_the_certificate_of_every_purpose(tmp_path: Path, lint: Callable[..., None]) -> None:
+    fleet = NewFleet(tmp_path, "a")
+    root = fleet.declare("a", "root", "ca", "self_signed")
+    issuing = fleet.declare("a", "issuing", "ca", build_issuer(root, days=900))
+    signed = [(root, root), (root, issuing)]
+    for number, (purpose, algorithm, names) in enumerate(PURPOSES):
+        options = {"algorithm": algorithm, "names": names}
+        signed.append((issuing, fleet.declare("a", f"issued{number}", purpose, build_issuer(issuing), **options)))
+        if purpose != "smime_encryption":  # such a key does not sign
+            own = fleet.declare("a", f"own{number}", purpose, "self_signed", **options)
+            signed.append((own, own))
+    scene = story.create_scene(tmp_path, agents=3)
+    outcome = fleet.provision(keyops_vault={"path": str(scene.vault_path)}, keyops_recovery_groups=scene.groups())
+    assert outcome.succeeded, outcome.message
+
+    for signer, subject in signed:
+        lint("lint_pkix_cert", extract_certificate(subject))
+        if signer["purpose"] == "ca":
+            lint("lint_pkix_signer_signee_cert_chain", extract_certificate(signer), extract_certificate(subject))
+
+
+def extract_certificate(item: dict) -> Path:
+    """Write an item's certificate without its chain to a file, and return that."""
+    path = Path(item["certificate"])
+    der = x509.load_pem_x509_certificate(path.read_bytes()).public_bytes(serialization.Encoding.DER)
+    path.with_suffix(".der").write_bytes(der)
+    return path.with_suffix(".der")
+
+
+def test_certificates_and_crls(tmp_path: Path, lint: Callable[..., None]) -> None:
     host, ca = story.create_scene(tmp_path, agents=2).machine("web1"), authority(tmp_path / "ca")
     keys = [{"key": str(host.folder / f"{number}.key"), "usage": row[0]} for number, row in enumerate(REQUESTS)]
     host.run("private_key", keys=[{**key, "algorithm": row[1]} for key, row in zip(keys, REQUESTS)])

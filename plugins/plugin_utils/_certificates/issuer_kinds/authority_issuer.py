@@ -19,7 +19,7 @@ from typing import ClassVar
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
     authority_checks,
@@ -42,8 +43,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     IssuerStatus,
 )
 
-#: The names that Ansible accepts for the controller, even if the inventory lacks them.
-_CONTROLLER_NAMES = ("localhost", "127.0.0.1", "::1")
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
 _SIGNING_OPTIONS = {name: spec for name, spec in _options.SIGNING_CA.items() if name not in ("requests", "on_refusal")}
 
@@ -71,6 +70,9 @@ class AuthorityIssuer(Issuer):
     def check(self, context: CheckContext) -> None:
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
         params, _warnings = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
+        obstacle = context.ca_obstacles.get(str(self.settings["certificate"]))
+        if obstacle and "host" not in self.settings:
+            raise FileMissing(f"the CA certificate {params['certificate']} does not exist: {obstacle}")
         ca = authority_checks.check_ca(params, "host" not in self.settings, context.decrypt)
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
@@ -135,7 +137,7 @@ class AuthorityIssuer(Issuer):
     def warn_of_unknown_host(self, hosts: Collection[str]) -> list[str]:
         """Only warn, because Ansible may still reach the host by that name."""
         host = self.settings.get("host")
-        if host is None or not hosts or host in hosts or host in _CONTROLLER_NAMES:
+        if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
             return []
         return [f"issuer.authority.host: {host} is not a host of the inventory; check its name"]
 

@@ -48,12 +48,14 @@ class CheckContext:
         policy: The option ``policy`` as the user wrote it, or None.
         playbook_dir: The base of a CA's relative paths.
         decrypt: Whether to verify the passphrase of an encrypted CA or account key, which is slow by design.
+        ca_obstacles: By the path of its certificate, why a CA that the inventory declares does not exist yet.
     """
 
     usage: str | None
     policy: object
     playbook_dir: str
     decrypt: bool = True
+    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
