@@ -217,6 +217,8 @@ def _mistype(typo: str, world: World, site: Site, run: Run) -> tuple[Site, Run]:
         for item in variables.get("keyops_keys", [])[:1]:
             if typo == "key":
                 item["key"] = item["key"].replace(".key", ".kye")
+            elif typo == "name" and "names" in item:
+                item["names"] = ["www.exmaple.com"]
             elif typo == "name" and "request" in item:
                 item["request"]["subject_alt_name"] = ["DNS:www.exmaple.com"]
             elif typo == "service":

@@ -10,7 +10,7 @@ import copy
 import shutil
 from pathlib import Path
 
-from simulation import locations, services, token_reader
+from simulation import locations, services, short_form, token_reader
 from simulation.spellings import Spelling
 from simulation.tokens import SO_PIN, Token
 from simulation.volumes import Volume
@@ -42,6 +42,11 @@ def is_for_decryption(item: dict) -> bool:
     return item["usage"] in ("key_agreement", "key_transport")
 
 
+def is_self_signed(item: dict) -> bool:
+    """Return whether an item asks for a self-signed certificate."""
+    return item.get("issuer") == "self_signed"
+
+
 def set_algorithm(item: dict, is_post_quantum: bool, is_strong: bool = False) -> None:
     """Set an item's algorithm, and the usage that a decryption key of that algorithm has."""
     if item.get("unwrap"):
@@ -66,6 +71,7 @@ class Host:
         variables: The host's other variables.
         is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
         is_post_quantum: Whether its new items have ML-DSA and ML-KEM keys.
+        uses_short_form: Whether its inventory has ``purpose`` and ``names`` where it can.
         boots: How often it was installed or rebooted.
         disk: Everything that a backup has and a reinstallation erases.
         token: The host's token, if it has one. A reinstallation erases that too, unless it is shared.
@@ -77,6 +83,7 @@ class Host:
         self.name = name
         self.directory = directory
         self.is_post_quantum = is_post_quantum
+        self.uses_short_form = False
         self.disk = directory / "disk"
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
@@ -151,8 +158,11 @@ class Host:
 
     def build_variables(self) -> dict:
         """Return the host's variables in the inventory."""
+        items = list(self.items.values())
+        if self.uses_short_form:
+            items = [short_form.shorten(item) for item in items]
         return {
-            "keyops_keys": list(self.items.values()),
+            "keyops_keys": items,
             "keyops_state_dir": str(self.disk / "state"),
             "keyops_audit_paths": [str(self.keys_dir)],
             "simulated_services": str(self.manager.directory),
@@ -242,6 +252,9 @@ class Host:
         item = self.add_item(name)
         item["usage"] = source.items[name]["usage"]
         item["algorithm"] = source.items[name]["algorithm"]
+        self.uses_short_form |= source.uses_short_form  # without a purpose, a copied placeholder would stay
+        if is_self_signed(source.items[name]):
+            item["issuer"] = "self_signed"
 
     def declare(self, name: str, item: dict) -> None:
         """Put an item into the inventory, with the service that uses a key of this name."""

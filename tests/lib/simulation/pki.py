@@ -54,6 +54,11 @@ def allows_encryption(certificate: x509.Certificate) -> bool:
     return usage.key_agreement or usage.key_encipherment
 
 
+def is_self_issued(certificate: x509.Certificate) -> bool:
+    """Return whether a certificate names its own subject as its issuer."""
+    return certificate.issuer == certificate.subject
+
+
 def is_kem(private_key: object) -> bool:
     """Return whether a key is an ML-KEM key."""
     return hasattr(private_key, "decapsulate")

@@ -25,7 +25,9 @@ def check_compromise(step: Transition) -> Iterator[str]:
     for key in stolen.values():
         yield "4: no service presents a stolen key"
         for serial in step.ledger.told.certificates.intersection(key.certificates):
-            if key.certificates[serial].not_valid_after_utc > now:
+            if pki.is_self_issued(key.certificates[serial]):
+                yield "4: a stolen self-signed key is out of service"
+            elif key.certificates[serial].not_valid_after_utc > now:
                 require(serial in step.after.revoked, "4: not revoked", f"a certificate of {key.name} is still valid")
                 yield "4: a stolen key's certificate is revoked"
 

@@ -76,7 +76,8 @@ def check_new_certificates(step: Transition) -> Iterator[str]:
             require(is_short, _PROMISE, f"the new certificate of {key.name} is valid for {validity}")
             yield "policy: a new certificate obeys certificate_max_validity"
 
-        if policy.find_enforced("certificate_signing", "protection") and step.run.playbook == "provision":
+        is_ca_restricted = policy.find_enforced("certificate_signing", "protection")
+        if is_ca_restricted and step.run.playbook == "provision" and not pki.is_self_issued(certificate):
             is_first = not step.ledger.list_serials(step.before, item["certificate"])
             is_allowed = step.world.ca_token is not None or not is_first
             require(is_allowed, _PROMISE, f"a CA in a file has issued the first certificate of {item['key']}")

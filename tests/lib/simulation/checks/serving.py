@@ -12,7 +12,7 @@ from cryptography import x509
 
 from simulation import pki
 from simulation.checks.transition import Transition, require
-from simulation.hosts import Host
+from simulation.hosts import Host, is_self_signed
 
 
 def check_services_after_rotation(step: Transition) -> Iterator[str]:
@@ -26,7 +26,7 @@ def check_services_after_rotation(step: Transition) -> Iterator[str]:
             if is_manual and f"{item['key']}.next" in step.after.files:
                 continue
             _check_chain(step, host, name)
-            if not is_manual and step.after.crl is not None:
+            if "issuer" not in item and step.after.crl is not None:
                 require(step.after.crl.next_update_utc > step.world.clock.now(), "3: CRL", "the CRL has expired")
             was_renewed = step.after.files[item["certificate"]] != step.before.files.get(item["certificate"])
             yield f"3: a service presents a valid {'new' if was_renewed else 'old'} certificate"
@@ -67,8 +67,13 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
         # A recovery restores no chain (docs/reference/fleet.md, "Recover"). Such a key never does a TLS handshake.
         chain[1:] = [step.world.authority.certificate]
 
+    anchor = step.world.authority.root
+    if pki.is_self_issued(chain[0]):
+        require(is_self_signed(host.items[name]), "3: placeholder", f"{subject} presents a self-signed certificate")
+        anchor = chain[0]
+
     now = step.world.clock.now()
-    for certificate, issuer in zip(chain, [*chain[1:], step.world.authority.root]):
+    for certificate, issuer in zip(chain, [*chain[1:], anchor]):
         is_valid = certificate.not_valid_before_utc <= now <= certificate.not_valid_after_utc
         require(is_valid, "3: expired", f"{subject} presents an expired certificate of {certificate.subject}")
         require(certificate.issuer == issuer.subject, "3: chain", f"{subject} presents an incomplete chain")

@@ -52,6 +52,33 @@ def add_key(simulation: Simulation, choices: Choices) -> None:
         simulation.run(*provision)
 
 
+@step("inventory", weight=2)
+def add_self_signed_key(simulation: Simulation, choices: Choices) -> None:
+    """Declare a self-signed TLS key, and rewrite the host's other items in the short form too."""
+    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < _MAX_KEYS_PER_HOST])
+    name = choices.one("item", [name for name in ("www", "api", "shop", "smtp") if name not in host.items])
+    provision = choose_provision(host, choices)
+    host.uses_short_form = True
+    host.add_item(name)["issuer"] = "self_signed"
+    if provision:
+        simulation.run(*provision)
+
+
+@step("inventory", weight=2)
+def switch_to_ca(simulation: Simulation, choices: Choices) -> None:
+    """Let the fleet's CA certify a key that was self-signed."""
+    host = choices.one("host", [host for host in simulation.world.hosts if _list_self_signed(host)])
+    name = choices.one("item", _list_self_signed(host))
+    provision = choose_provision(host, choices)
+    del host.items[name]["issuer"]
+    if provision:
+        simulation.run(*provision)
+
+
+def _list_self_signed(host: Host) -> list[str]:
+    return [name for name, item in host.list_present_items().items() if hosts.is_self_signed(item)]
+
+
 @step("inventory", weight=3)
 def edit_key(simulation: Simulation, choices: Choices) -> None:
     """Set an option of a key, or add a name to its certificate. A key on a shared token has common options."""

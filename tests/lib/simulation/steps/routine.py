@@ -26,6 +26,7 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
     simulation.habit = Manner(None, choices.flag("always_preview", 0.2), choices.flag("always_repeat", 0.1))
     web_server = world.add_host("www")
     mail_server = world.add_host("mail", "smtp")
+    web_server.uses_short_form = mail_server.uses_short_form = choices.flag("short_form", 0.4)
     extra = choices.maybe("extra", ["api", "shop", "partner", "backup"], 0.4)
     if extra:
         web_server.add_item(extra)
