@@ -20,7 +20,7 @@
         - name: Archive
           ansible.builtin.include_role:
             name: keyops.lifecycle.archive
-          when: keyops_keys is defined or keyops_disks is defined
+          when: query('ansible.builtin.varnames', '^keyops_keys$') | length > 0 or keyops_disks is defined
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

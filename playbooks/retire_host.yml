@@ -32,8 +32,9 @@
   vars:
     __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
     __keyops_retires_play_hosts: true
+    __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([]) }}"
     # The second list adds the certificates that follow from the issuer.
-    __keyops_declared: "{{ keyops_keys | default([]) + keyops_keys | default([]) | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
+    __keyops_declared: "{{ __keyops_keys + __keyops_keys | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -35,7 +35,7 @@
       check_mode: false
       changed_when: false
       failed_when: false  # only the connection counts, and the next task checks it
-      when: keyops_keys | default([]) != [] or keyops_tokens | default([]) != []
+      when: (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
 
     - name: Fail if the host is unreachable
       ansible.builtin.fail:

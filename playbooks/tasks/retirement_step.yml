@@ -12,7 +12,7 @@
     rebuilt: "{{ keyops_rebuilt | default(omit) }}"
     found: "{{ __keyops_searched | default(omit) if __keyops_host_exists | bool else omit }}"
     expendable: >-
-      {{ keyops_keys | default([]) | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}
+      {{ __keyops_keys | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}
     revoked: "{{ __keyops_revoked | default([]) }}"
     revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) }}"
     # Each serial number must belong to one of the hosts. With several, that is known only once all have been checked.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -40,4 +40,4 @@ class ActionModule(LifecycleAction):
         _name, variables, _own = next(iterate_host_variables([host], self._variables))
         if not variables.get("keyops_keys"):
             return []
-        return evaluate(self._templar, variables, "keyops_keys")
+        return evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")

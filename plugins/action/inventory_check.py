@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.invento
 from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     batch_sizes,
+    fact_names,
     guards,
     host_patterns,
     required_hosts,
@@ -94,7 +95,12 @@ class ActionModule(LifecycleAction):
         # The credentials for keyops_vault exist only after the role vault has run, and that role generates no keys.
         if self._variables.get("ansible_role_name") == "keyops.lifecycle.vault":
             variables = {**variables, "keyops_keys": []}
-        return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
+
+        def evaluate_variable(variable: str) -> object:
+            marked = fact_names.mark(self._templar, variables) if variable == fact_names.VARIABLE else variables
+            return evaluate(self._templar, marked, variable)
+
+        return Host(name, variables, evaluate_variable, given)
 
     def _add_failure_context(self, failure: TaskResult) -> TaskResult:
         """Return the failure unchanged, since its message already names the mistyped variables."""

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_compromise import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     iterate_host_variables,
     read_host_variables,
@@ -75,7 +75,7 @@ class ActionModule(LifecycleAction):
             if task.uses_other_vault(host):
                 other_hosts.append(host)
                 continue
-            scope = VariableScope(self._templar, variables)
+            scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
             try:
                 items = scope.read_items("keyops_keys", declared_owners.OPTIONS)
                 owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))

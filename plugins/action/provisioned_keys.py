@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -40,14 +42,33 @@ class ActionModule(LifecycleAction):
 
     #: The option ``keys``, which validation replaces with one list for each module.
     _declared: list[object]
+    #: By key reference, the names that come from the host's facts.
+    _names: Mapping[str, unknown_names.Names] = MappingProxyType({})
+    _without_request: Sequence[str] = ()
+
+    def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
+        """Provision the keys, and add what the role's later tasks and the summary need."""
+        result = super().run(tmp, task_vars)
+        unknown_names.add_to_rows(result.get("certified", {}).get("waiting", ()), self._names)
+        if self._without_request:
+            result["without_request"] = list(self._without_request)
+        return result
 
     def _may_create_vault(self) -> bool:
         """Allow creating a missing vault only if there are keys to generate or archive, as the single modules do."""
         return any(self._user_options.get(name) for name in ("generate", "archive", "disks"))
 
     def _validate_options(self) -> dict[str, Any]:
+        self._names = self._gather_names()
+        if self._names:
+            self._user_options = {
+                **self._user_options,
+                "keys": fact_names.fill(self._user_options["keys"], self._names),
+            }
         self._declared = self._user_options.get("keys") or []
+        issuer = self._user_options.get("issuer")
         self._user_options = declared_keys.expand(self._user_options, self._warn)
+        self._without_request = declared_keys.list_without_request(self._declared, issuer)
         return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:

@@ -7,12 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from types import MappingProxyType
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, typed, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -50,10 +51,16 @@ class ActionModule(LifecycleAction):
     accepts_missing_vault = True
     # A host without keys is usually not contacted, and may have a connection that cannot pipeline.
     _requires_connection = False
+    #: By key reference, the names that the inventory leaves to the host's facts.
+    _names: Mapping[str, unknown_names.Names] = MappingProxyType({})
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Rotate the keys. For the role, which sets ``previous``, also notify their services."""
         result = super().run(tmp, task_vars)
+        if "progress" in result:
+            progress = result["progress"]
+            progress["names"].update(self._names)
+            unknown_names.add_to_rows(progress["requests"]["waiting"], progress["names"])
         if self._user_options.get("previous") is None:
             return result
         return rotation_services.advance(
@@ -80,12 +87,22 @@ class ActionModule(LifecycleAction):
         except OptionError as error:
             raise OptionError(f"keyops_keys: {error}") from None
 
+        self._names = self._find_names()
+        if self._names:
+            options = {**options, "keys": fact_names.fill(options["keys"], self._names)}
         self._user_options = {name: value for name, value in options.items() if name != "keys"}
         try:
             params = super()._validate_options()
         finally:
             self._user_options = options
         return {**params, "keys": options.get("keys", [])}
+
+    def _find_names(self) -> Mapping[str, unknown_names.Names]:
+        """Return the names that need facts. A run gathers them once, and never to replace stolen keys."""
+        previous = self._user_options.get("previous")
+        if isinstance(previous, Mapping) and "progress" in previous:
+            return dict(previous["progress"].get("names", {}))
+        return {} if self._user_options.get("compromised") else self._gather_names()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
@@ -104,7 +121,7 @@ class ActionModule(LifecycleAction):
     def _list_keys(self, hosts: list[str]) -> Iterator[str]:
         """Yield the reference of each key, and the device of each disk, that these hosts declare."""
         for _name, variables, _own in iterate_host_variables(hosts, self._variables):
-            for item in evaluate(self._templar, variables, "keyops_keys") or ():
+            for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
                 if isinstance(item, Mapping) and "key" in item:
                     yield str(item["key"])
             for item in evaluate(self._templar, variables, "keyops_disks") or ():

@@ -260,6 +260,8 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
     yield from _read_disks(variables.get("__keyops_provisioned", {}).get("disks", ()))
+    for key in variables.get("__keyops_provisioned", {}).get("without_request", ()):
+        yield _Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
     certified = _find_certified(variables, "__keyops_provisioned")
     for row in _list_rows(variables.get("__keyops_provisioned", {}), "certified"):
         if row["problem"]:

@@ -37,6 +37,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 
 
@@ -45,7 +46,7 @@ class LookupModule(LookupBase):
 
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[bool]:
         """Return a list with the answer for the current host."""
-        scope = VariableScope(self._templar, variables or {})
+        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables or {}))
         try:
             items = scope.read_items("keyops_keys", ["algorithm"])
         except OptionError:  # the list may depend on later tasks; whatever uses the keys fails with the cause

@@ -141,6 +141,12 @@ staged:
   type: list
   elements: str
   version_added: 1.1.0
+without_request:
+  description: The items of O(keys) that have names and an issuer, but get no certificate because they lack C(request).
+  returned: when there are any
+  type: list
+  elements: str
+  version_added: 1.2.0
 failed_keys:
   description: The keys that have a problem.
   returned: when a step has failed

@@ -44,7 +44,9 @@ _MARKUP = re.compile(r"\b(?:[CVOEM]|RV)\(((?:\\.|[^)\\])*)\)")
 #: A table of plugins or roles: its kind, and its rows.
 _LISTING = re.compile(r"^\| (Module|Role|Filter|Test|Lookup) \| Purpose \|.*\n(?:\|.*\n)+", re.MULTILINE)
 #: The description of keyops_keys in a role's argument spec.
-_KEYS_DESCRIPTION = re.compile(r"(?<=^ {6}keyops_keys:\n) {8}description:.*\n(?: {10}.*\n)+", re.MULTILINE)
+_KEYS_DESCRIPTION = re.compile(
+    r"(?:(?<=^ {6}keyops_keys:\n)|(?<=\[keyops_keys\]\n)) {8}description:.*\n(?: {10}.*\n)+", re.MULTILINE
+)
 #: The first two cells of a row in a table of plugins or roles. The groups are the first cell and the name in it.
 _LISTED = re.compile(r"^(\| \[?`(\w+)`[^|]*\|)[^|]*", re.MULTILINE)
 #: The topics of the options of keyops_keys that users set.

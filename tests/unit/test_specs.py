@@ -89,7 +89,8 @@ def test_secrets_are_marked(name: str) -> None:
 @pytest.mark.parametrize("role", ROLES)
 def test_role_defaults_and_argument_specs_agree(role: str) -> None:
     specs = yaml.safe_load((ROOT / "roles" / role / "meta" / "argument_specs.yml").read_text())
-    options = specs["argument_specs"]["main"]["options"]
+    listed = specs["argument_specs"]["main"]["options"]
+    options = {option.get("aliases", [name])[0]: option for name, option in listed.items()}
     defaults = yaml.safe_load((ROOT / "roles" / role / "defaults" / "main.yml").read_text())
     assert set(defaults) <= set(options)
     for name, default in defaults.items():

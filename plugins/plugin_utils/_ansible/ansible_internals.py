@@ -43,7 +43,7 @@ from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.action import ActionBase
 from ansible.plugins.lookup import inventory_hostnames
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
 
@@ -61,6 +61,8 @@ class ModuleRunner(ActionBase):
 
     #: The warnings of each module output that was sanitized.
     _filtered: list[list[str]]
+    #: The last module output as the host has sent it.
+    _raw_output: Mapping[str, Any]
 
     @classmethod
     def finalize_task_arg(cls, *args: Any, **kwargs: Any) -> Any:
@@ -92,6 +94,14 @@ class ModuleRunner(ActionBase):
         if warnings:
             return {**result, "warnings": warnings}
         return dict(result)
+
+    def gather_facts(self, subsets: Sequence[str], task_vars: dict[str, Any]) -> dict[str, object]:
+        """Return some facts of the task's host without making them variables, or raise HostError."""
+        self._require_pipelining()
+        result = self.run_module("ansible.legacy.setup", {"gather_subset": list(subsets)}, task_vars)
+        if result.get("failed"):
+            raise HostError(f"the facts for the names in keyops_keys were not gathered: {result.get('msg')}")
+        return host_output.read_facts(self._raw_output)
 
     def run_action(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
         """Run another action within this task, with the play's ``module_defaults`` for it, and return its result.
@@ -242,6 +252,7 @@ class ModuleRunner(ActionBase):
         """Let Ansible parse a module's output, after removing facts, inventory changes and control characters."""
         sanitized, warnings = host_output.sanitize(res)
         self._filtered.append(warnings)
+        self._raw_output = res
         return super()._parse_returned_data(sanitized, *args, **kwargs)
 
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts, run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, named_hosts, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 
@@ -194,7 +194,7 @@ class DeclaredCas:
         variables = self._variables
         if host != self._own_host:
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        return VariableScope(self._templar, variables)
+        return VariableScope(self._templar, fact_names.mark(self._templar, variables))
 
 
 def _declares_ca(item: Mapping[str, object], key: str) -> bool:

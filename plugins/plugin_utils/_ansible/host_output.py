@@ -23,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 _MAX_WARNINGS = 100
 _MAX_MESSAGE_LENGTH = 20_000
 _MAX_TRACEBACK_LENGTH = 100_000
+_MAX_FACT_DEPTH = 5
+_PLAIN_TEXT = re.compile(r"[\w.:-]{0,253}", re.ASCII)
 _LINE_ENDS = re.compile("[\r\n]+")
 #: Members that Ansible displays line by line.
 _MULTILINE_MEMBERS = ("exception", "module_stdout", "module_stderr")
@@ -43,6 +45,35 @@ def sanitize(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
         warnings = result.pop("warnings", [])
         stdout = f"{json.dumps(result)}\n{' '.join(trailing_text.split())}"
     return {**output, "stdout": stdout, "stderr": stderr}, warnings
+
+
+def read_facts(output: Mapping[str, Any]) -> dict[str, object]:
+    """Return the facts in the raw output of the module setup, by their names without ``ansible_``.
+
+    Only texts that could be part of a host name or an address are kept. A host can therefore send neither a template
+    nor a further attribute of a subject.
+    """
+    result, _trailing_text = _read_first_object(_escape_control_characters(str(output.get("stdout", ""))))
+    facts = (result or {}).get("ansible_facts")
+    if not isinstance(facts, dict):
+        return {}
+    return {name.removeprefix("ansible_"): value for name, value in _select_plain(facts, _MAX_FACT_DEPTH).items()}
+
+
+def _select_plain(value: Any, depth: int) -> Any:
+    """Return a fact without the members that are not plain."""
+    if isinstance(value, dict):
+        members = [name for name in value if _is_plain(name, depth) and _is_plain(value[name], depth)]
+        return {name: _select_plain(value[name], depth - 1) for name in members}
+    if isinstance(value, list):
+        return [_select_plain(member, depth - 1) for member in value if _is_plain(member, depth)]
+    return value
+
+
+def _is_plain(value: object, depth: int) -> bool:
+    if isinstance(value, str):
+        return bool(_PLAIN_TEXT.fullmatch(value))
+    return depth > 0
 
 
 def _escape_control_characters(text: str) -> str:

@@ -57,10 +57,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     advisory_policy,
     batch_sizes,
     controller_paths,
+    fact_names,
     host_remedies,
     id_file,
     run_logins,
     shared_hsms,
+    unknown_names,
     validation,
     variable_names,
     vault_remedies,
@@ -390,6 +392,23 @@ class LifecycleAction(ModuleRunner):
             if params[name]:
                 params[name] = controller_paths.resolve(params[name])
         return params
+
+    def _gather_names(self) -> dict[str, unknown_names.Names]:
+        """Return, by key reference, the names in the option ``keys`` that need the host's facts.
+
+        The host is called only if there are any.
+        """
+        keys = self._user_options.get("keys")
+        locations = (
+            [str(item.get("key")) for item in keys if unknown_names.are_in(item)] if isinstance(keys, list) else []
+        )
+        if not locations:
+            return {}
+        if self._get_target_host() != self._variables.get("inventory_hostname"):
+            raise OptionError("keyops_keys: a delegated task gathers no facts for names; gather them in the play")
+        facts = self.gather_facts(fact_names.SUBSETS, self._variables)
+        names = fact_names.resolve(self._templar, self._variables, facts)
+        return {location: names[location] for location in locations if location in names}
 
     def _open_named_vault(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault that one option names, and register it with ``open_vaults``. Return None if it is not set."""

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
@@ -88,8 +89,9 @@ class DeclaredSharing:
             _name, variables, _own = next(iterate_host_variables([host], variables))
         if "keyops_keys" not in variables:
             return []
+        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         try:
-            return VariableScope(self._templar, variables).read_items("keyops_keys", ("key", "shared_hsm", "state"))
+            return scope.read_items("keyops_keys", ("key", "shared_hsm", "state"))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
             return []
 

@@ -20,7 +20,7 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import PURPOSES, DeclaredKey
 
 
@@ -169,7 +169,9 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
         _check_extended_key_usage(request["extended_key_usage"], purposes)
     _check_certificate_authority(request.get("certificate_authority", False), purposes[0])
 
-    if item.get("names") and not _is_absent(item):
+    if item.get("names") == unknown_names.UNKNOWN:
+        request = {"subject": unknown_names.UNKNOWN, "subject_alt_name": unknown_names.UNKNOWN, **request}
+    elif item.get("names") and not _is_absent(item):
         # Not at the top: loading X.509 support takes about 50 ms.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import purpose_names
 

@@ -65,6 +65,15 @@ class VariableScope:
             evaluated.update(self._evaluate_member(option, value, f"{name}.{format_option_name(option)}"))
         return evaluated
 
+    def evaluate_fully(self, value: object, name: str) -> object:
+        """Evaluate a value and all its members now. Raise OptionError for ``name`` on failure."""
+        value = self.expand(value, name)
+        if isinstance(value, Mapping):
+            return {member: self.evaluate_fully(inner, name) for member, inner in value.items()}
+        if isinstance(value, list):
+            return [self.evaluate_fully(inner, name) for inner in value]
+        return value
+
     def _evaluate_member(self, member: str, value: object, name: str) -> dict[str, object]:
         """Return ``{member: value}`` evaluated, or an empty dictionary if the value is ``omit``."""
         try:

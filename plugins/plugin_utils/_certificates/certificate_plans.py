@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     Row,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, server_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     HostCsr,
     PredictedKey,
@@ -243,6 +243,8 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
         certificate = issued.read(reply.issued, csr.content.key_id)
         terms = issued.Requirements(csr.content, csr.usage, policy, reply.issued_by, days=item["days"])
         warnings = issued.validate(certificate, terms, item["certificate"])
+        _subject, alt_names = certificate.names
+        warnings += server_names.warn_of_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
     except Refusal as error:
         return replace(plan, refusal=error, refused_certificate=certificate)
     return replace(plan, new_certificate=certificate, warnings=plan.warnings + tuple(warnings))

@@ -41,6 +41,23 @@ def warn_of_omitted_common_names(item: KeyItem) -> list[str]:
     return warnings
 
 
+def warn_of_bare_host_name(content: Content, usage: str, issued_alt_names: Sequence[str], path: str) -> list[str]:
+    """Return a warning if a new certificate names a host only in its common name, and has no stated purpose.
+
+    ``content`` is that of its CSR. Only a key with the usage ``authentication`` can be a server's.
+    """
+    if usage != "authentication" or content.purposes or content.alt_names or issued_alt_names:
+        return []
+    host_names = [name for name in _list_common_names(content.subject) if csr_profiles.derive_host_name(name)]
+    if not host_names:
+        return []
+    return [
+        f"{path}: TLS clients reject this certificate for {host_names[0]}, because it has no subject alternative name. "
+        "For a server, set purpose: tls_server, or extended_key_usage: [serverAuth] in request; for a client, "
+        "use clientAuth"
+    ]
+
+
 def _is_covered(name: str, alt_names: Sequence[str]) -> bool:
     """Return whether a name such as ``DNS:a.example.com`` is among the alternative names, or matches a wildcard."""
     listed = {alt_name.lower() for alt_name in alt_names}

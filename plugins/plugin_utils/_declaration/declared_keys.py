@@ -10,7 +10,7 @@ misspelt one would otherwise be dropped silently.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
@@ -181,6 +181,17 @@ def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: 
             warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")
         elif name in _options.SIGNING_CSR_CONTENT and name not in request and item.get("issuer", default_issuer):
             warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
+
+
+def list_without_request(keys: Sequence[Any], default_issuer: object) -> list[str]:
+    """Return the keys that have names and an issuer, but get no certificate because they have no ``request``."""
+    locations = []
+    for item in map(_normalize_item, keys):
+        has_names = bool(item.get("subject") or item.get("subject_alt_name"))
+        is_present = item.get("state", "present") == "present"
+        if has_names and is_present and "request" not in item and item.get("issuer", default_issuer):
+            locations.append(str(item.get("key")))
+    return locations
 
 
 def get_suboptions(module: str) -> ArgumentSpec:

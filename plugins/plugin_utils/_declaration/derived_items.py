@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     KeyLocation,
     build_successor_name,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import unknown_names
 
 #: The options that a successor does not inherit.
 _NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")
@@ -159,6 +160,8 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
 
 def build_waiting_item(item: Mapping[str, Any], row: Mapping[str, Any], issuer: object) -> dict[str, Any]:
     """Return the item of the key, successor or staged key whose CSR a waiting row of key_certificate describes."""
+    if "names" in row:
+        item = unknown_names.fill(item, row["names"])
     waiting = dict(item)
     if row["key"] != item["key"]:
         waiting = {name: value for name, value in item.items() if name not in _NOT_INHERITED}

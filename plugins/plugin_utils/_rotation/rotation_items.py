@@ -17,7 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    short_form,
+    typed,
+    unknown_names,
+    validation,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -115,6 +120,14 @@ class RotationItems:
     def get_issuer(self, key: str) -> dict[str, Any] | None:
         """Return the issuer of a key's successor, if it has one."""
         return issuers.get_issuer(self._declared[key], self._params["issuer"])
+
+    def has_unknown_names(self, key: str) -> bool:
+        """Return whether a key's names depend on facts that were not gathered."""
+        return unknown_names.are_in(self._declared[key])
+
+    def fill_names(self, key: str, names: unknown_names.Names) -> None:
+        """Use these names for a key's CSRs, in place of those that depend on facts."""
+        self._declared[key] = cast(DeclaredKey, unknown_names.fill(self._declared[key], names))
 
     def can_renew(self, key: str) -> bool:
         """Return whether a certificate can be obtained for the key itself."""

@@ -111,6 +111,7 @@ class Progress:
         shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode
             generates none, so there it is the ID of the key itself.
         shared_pass: The present pass over those keys.
+        names: By key reference, the names that the inventory leaves to the host's facts.
         needs_pass: Whether the role must start the next pass, once all hosts have finished this one.
     """
 
@@ -131,6 +132,7 @@ class Progress:
     disks: list[disk_keys.Row] | None = None
     shared: dict[str, str] = field(default_factory=dict)
     shared_pass: int = FIRST_PASS
+    names: dict[str, Mapping[str, Any]] = field(default_factory=dict)
     needs_pass: bool = False
     requests: Requests = field(default_factory=Requests)
 

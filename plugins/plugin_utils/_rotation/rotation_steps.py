@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import build_step
@@ -197,6 +198,10 @@ def _remove(state: RotationState, modules: Modules, removals: Mapping[str, Seque
 def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
     """Return a key's items for the steps of provisioned_keys; stop the key and return none if they are invalid."""
     try:
+        if state.items.has_unknown_names(key.key):
+            names = recorded_names.read(state.vault, state.host, key.key, key.row["key_id"], key.row["leaf"])
+            state.items.fill_names(key.key, names)
+            state.progress.names[key.key] = names
         return state.items.build_lists(key)
     except KeyopsError as error:
         state.progress.fail(key.key, error)

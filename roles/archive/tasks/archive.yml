@@ -8,7 +8,7 @@
       keyops.lifecycle.key_archive:
         keys: "{{ __keyops_to_archive }}"
         predecessors: true
-        other_keys: "{{ keyops_keys | keyops.lifecycle.key_locations }}"
+        other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
@@ -20,7 +20,7 @@
       failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
       vars:
         __keyops_to_archive: >-
-          {{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([])))
+          {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([])))
              | keyops.lifecycle.key_options('key_archive') }}
       when: __keyops_to_archive | length > 0
   always:

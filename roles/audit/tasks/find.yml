@@ -5,8 +5,8 @@
 # For the playbooks compromise and retire_host: the audit's search, with the directories and passphrases of the declared keys.
 - name: Search the host
   keyops.lifecycle.private_key_info:
-    keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
-    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': keyops_keys}) }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
+    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_keys}) }}"
     tokens: "{{ keyops_audit_tokens }}"
     volumes: "{{ hostvars.localhost.__keyops_compromise.volumes[inventory_hostname] | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -5,7 +5,7 @@
 # An unreachable or failing host becomes a finding, and does not stop the audit of the others.
 - name: Scan the host for keys
   keyops.lifecycle.private_key_info:
-    keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
     search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
     tokens: "{{ keyops_audit_tokens }}"
     volumes:

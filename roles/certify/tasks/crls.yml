@@ -8,11 +8,11 @@
   block:
     - name: Note which CAs this host uses
       ansible.builtin.set_fact:
-        __keyops_crl_renewals: "{{ keyops_keys | keyops.lifecycle.crl_renewals(keyops_issuer) }}"
+        __keyops_crl_renewals: "{{ __keyops_keys | keyops.lifecycle.crl_renewals(keyops_issuer) }}"
 
     - name: Choose one host for each CA
       ansible.builtin.set_fact:
-        __keyops_crl_renewals: "{{ keyops_keys | keyops.lifecycle.crl_renewals(keyops_issuer, ansible_play_hosts_all, hostvars) }}"
+        __keyops_crl_renewals: "{{ __keyops_keys | keyops.lifecycle.crl_renewals(keyops_issuer, ansible_play_hosts_all, hostvars) }}"
 
     - name: Ask each CA for a new CRL if one is due
       ansible.builtin.include_tasks: renew_crl.yml
@@ -21,7 +21,7 @@
         loop_var: __keyops_crl_renewal
         label: "{{ __keyops_crl_renewal.ca[:16] }}"
       vars:
-        __keyops_ca: "{{ (keyops_keys[__keyops_crl_renewal.key_index].issuer | default(keyops_issuer)).authority }}"
+        __keyops_ca: "{{ (__keyops_keys[__keyops_crl_renewal.key_index].issuer | default(keyops_issuer)).authority }}"
 
     # With the strategy free, a reply may not have arrived yet. The host that asks then reports it.
     - name: Collect the problems of this host's CAs

@@ -17,7 +17,7 @@
       keyops.lifecycle.provisioned_keys:
         certify: "{{ __keyops_obtained }}"
         archive: "{{ __keyops_obtained_archives }}"
-        other_keys: "{{ keyops_keys | keyops.lifecycle.key_locations if __keyops_obtained_archives else [] }}"
+        other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations if __keyops_obtained_archives else [] }}"
         key_owner: "{{ keyops_key_owner | default(inventory_hostname) }}"
         recovery_groups: "{{ keyops_recovery_groups if __keyops_recorded_keys is defined else omit }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"

@@ -2,6 +2,8 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+# keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # For each issuer: its kind, its settings, and the certificates that it must issue.
 __keyops_issuers: "{{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true) }}"
 # The certificates that wait for one issuer, as pairs of the desired certificate and the host's current state.

@@ -14,7 +14,7 @@
       keyops.lifecycle.key_export:
         exports: "{{ keyops_exports }}"
         key_owner: "{{ keyops_key_owner }}"
-        key_owners: "{{ keyops_keys | selectattr('key_owner', 'defined') | list | items2dict(value_name='key_owner') }}"
+        key_owners: "{{ __keyops_keys | selectattr('key_owner', 'defined') | list | items2dict(value_name='key_owner') }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
@@ -28,7 +28,7 @@
 
 - name: Write the certificates to the cards
   keyops.lifecycle.hsm_certificate:
-    keys: "{{ __keyops_sent_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) }}"
+    keys: "{{ __keyops_sent_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_cards
   # The released option format names the destination's kind of store.
@@ -46,7 +46,7 @@
 
 - name: Remove the delivered keys
   keyops.lifecycle.private_key:
-    keys: "{{ __keyops_sent_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, keyops_keys) }}"
+    keys: "{{ __keyops_sent_exports | keyops.lifecycle.delivered_keys(__keyops_delivered.results, __keyops_keys) }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"

@@ -20,4 +20,4 @@
   register: __keyops_provisioned
   # A lost key fails the host at the end of rest.yml, where the message is not buried in the results.
   failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
-  when: keyops_keys != [] or keyops_disks != []  # the module refuses a value that is not a list
+  when: __keyops_keys != [] or keyops_disks != []  # the module refuses a value that is not a list

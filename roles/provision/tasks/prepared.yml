@@ -10,7 +10,7 @@
     - name: Create the missing tokens
       keyops.lifecycle.hsm_token:
         tokens: "{{ keyops_tokens }}"
-        protected_keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') | map(attribute='key') }}"
+        protected_keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') | map(attribute='key') }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_initialized_tokens

@@ -25,7 +25,7 @@
           loop_control:
             loop_var: __keyops_ca_round
           vars:
-            keyops_certify_keys: "{{ keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
+            keyops_certify_keys: "{{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
             __keyops_waiting_rows: "{{ __keyops_waiting | selectattr('round', 'eq', __keyops_ca_round) | list }}"
             __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
             __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"

@@ -4,7 +4,7 @@
 ---
 - name: Move the complete files to their paths
   keyops.lifecycle.provisioned_keys:
-    keys: "{{ keyops_keys | selectattr('key', 'in', __keyops_provisioned.staged | intersect(__keyops_waiting | map(attribute='declared_key'))) | list }}"
+    keys: "{{ __keyops_keys | selectattr('key', 'in', __keyops_provisioned.staged | intersect(__keyops_waiting | map(attribute='declared_key'))) | list }}"
     issuer: "{{ keyops_issuer }}"
     ahead: "{{ keyops_rotate_ahead }}"
     notifies: "{{ keyops_rotation_notify is defined }}"

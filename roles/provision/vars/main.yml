@@ -2,19 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-__keyops_wanted: "{{ keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else keyops_keys }}"
+# keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+__keyops_wanted: >-
+  {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else __keyops_keys }}
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | list) | max }}"
 # Whether the keys themselves need further tasks, and not only their services.
 __keyops_is_unfinished: >-
-  {{ (__keyops_provisioned is skipped and (keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))
+  {{ (__keyops_provisioned is skipped and (__keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
      or __keyops_has_lost | bool or __keyops_waiting | length > 0 }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
 # The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file.
 __keyops_unarchived: >-
-  {{ [] if keyops_policy | default(none) in [none, ''] else keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) }}
+  {{ [] if keyops_policy | default(none) in [none, ''] else __keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) }}
 # Use the lookup, because Ansible evaluates every variable that an expression names, even in a branch that is not taken.
 __keyops_prepares: >-
   {{ keyops_tokens != [] or __keyops_delivers | bool

@@ -29,13 +29,13 @@
 - name: Refuse to drop a passphrase because an item's path is mistyped
   keyops.lifecycle.lost_key_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    keys: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
     unlisted_destinations: "{{ __keyops_unlisted }}"
     former_host: "{{ keyops_former_host | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_unlisted: >-
-      {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(keyops_keys | map(attribute='key')) }}
+      {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(__keyops_keys | map(attribute='key')) }}
   when: keyops_recover_keys is not defined and __keyops_unlisted | length > 0
 
 - name: Recover the keys
@@ -68,7 +68,7 @@
       vars:
         __keyops_duty: restorer
         __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
-      when: keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
+      when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 
 - name: Show which certificates were not restored
   ansible.builtin.debug:

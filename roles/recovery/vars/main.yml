@@ -3,6 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 __keyops_request_id: "{{ keyops_request_id if keyops_request_id is defined else __keyops_pending.open_requests[0].request_id }}"
+# keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # Check mode does not write a new certificate to the requester's file.
 __keyops_signing_certificate: >-
   {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}
@@ -10,6 +12,6 @@ __keyops_signing_certificate: >-
 # that file.
 __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
-     | keyops.lifecycle.recovery_places(keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
+     | keyops.lifecycle.recovery_places(__keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
                                         keyops_former_host | default(inventory_hostname),
-                                        keyops_keys | keyops.lifecycle.key_options('private_key')) }}
+                                        __keyops_keys | keyops.lifecycle.key_options('private_key')) }}

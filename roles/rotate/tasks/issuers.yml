@@ -10,9 +10,9 @@
     __keyops_waiting_rows: "{{ keyops_rotation.progress.requests.waiting }}"
     # Without an issuer, the tasks that certify successors also renew certificates.
     keyops_certify_keys: >-
-      {{ keyops_keys | keyops.lifecycle.waiting_keys(
+      {{ __keyops_keys | keyops.lifecycle.waiting_keys(
            __keyops_waiting_rows, keyops_issuer or ({'tasks': keyops_rotation_certify} if keyops_rotation_certify is defined else {})) }}
     __keyops_recorded_keys: >-
-      {{ keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows | map('combine', {'renew': false, 'replaces': none}) | list)
+      {{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows | map('combine', {'renew': false, 'replaces': none}) | list)
          | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}
     __keyops_defers_failure: true

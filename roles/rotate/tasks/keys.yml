@@ -4,7 +4,7 @@
 ---
 - name: Rotate the keys that are due
   keyops.lifecycle.rotated_keys:
-    keys: "{{ keyops_keys }}"
+    keys: "{{ __keyops_keys }}"
     disks: "{{ keyops_disks }}"
     issuer: "{{ keyops_issuer or omit }}"
     only: "{{ keyops_rotate_only }}"

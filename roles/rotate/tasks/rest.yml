@@ -22,7 +22,7 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_on_cards: >-
-      {{ keyops_exports | keyops.lifecycle.card_certificates(keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
+      {{ keyops_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
   when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
 
 - name: Fail for the keys that have a problem

@@ -64,7 +64,7 @@ def test_ten_times_the_keys_are_ten_times_the_work(
 
     def work(number: int) -> int:
         keys = [Counted(item) for item in keys_of(number)]
-        names = {"keyops_keys": keys, "keyops_issuer": {}, **variables(keys)}
+        names = {"__keyops_keys": keys, "keyops_issuer": {}, **variables(keys)}
         made = []
         calls = count_calls(lambda: made.extend(template.render(names)))
         assert len(made) == number

@@ -47,5 +47,7 @@ def test_argument_specs_list_it_only_as_an_alias(path: Path) -> None:
         assert options["__keyops_vault"].pop("aliases") == ["keyops_vault"]
     if "__keyops_policy" in options:
         assert options["__keyops_policy"].pop("aliases") == ["keyops_policy"]
+    if "__keyops_keys" in options:
+        assert options["__keyops_keys"].pop("aliases") == ["keyops_keys"]
     schema = importlib.resources.files("ansiblelint") / "schemas/role-arg-spec.json"
     jsonschema.validate(content, json.loads(schema.read_text()))

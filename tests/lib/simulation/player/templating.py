@@ -40,7 +40,7 @@ class Variables(Mapping):
     def __init__(self, unevaluated: Mapping) -> None:
         """Wrap a mapping whose values may contain templates."""
         self.unevaluated = unevaluated
-        self._values: dict = {"lookup": self._look_up, "query": self._look_up}
+        self._values: dict = {"lookup": self._look_up, "query": self._query}
 
     def __getitem__(self, name: str) -> object:
         """Return a variable's value. It is undefined if its template uses an undefined value."""
@@ -92,7 +92,17 @@ class Variables(Mapping):
             parts[0]._fail_with_undefined_error()
         return parts[0]
 
+    def _query(self, plugin: str, *terms: str, **options: object) -> object:
+        if plugin == "keyops.lifecycle.declared_keys":
+            lookup = importlib.import_module(f"{PLUGINS}.lookup.declared_keys").LookupModule(
+                templar=_LookupTemplar(self)
+            )
+            return lookup.run(list(terms), self.unevaluated, **options)
+        return self._look_up(plugin, *terms, **options)
+
     def _look_up(self, plugin: str, term: str = "", **options: object) -> object:
+        if plugin == "keyops.lifecycle.declared_keys":
+            return self._query(plugin, **options)[0]
         if plugin in ("keyops.lifecycle.vault", "keyops.lifecycle.has_post_quantum_keys"):
             name = plugin.removeprefix("keyops.lifecycle.")
             lookup = importlib.import_module(f"{PLUGINS}.lookup.{name}").LookupModule(templar=_LookupTemplar(self))

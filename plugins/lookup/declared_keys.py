@@ -1,0 +1,64 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Return the declared keys in a play that has no facts."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: declared_keys
+short_description: Read keyops_keys in a play without facts
+version_added: 1.2.0
+author:
+  - keyops.lifecycle maintainers (@keyops)
+description:
+  - Returns the variable C(keyops_keys), even if C(names), C(subject) or C(subject_alt_name) of an item use facts that
+    the play lacks. Such an option has a placeholder, for which no CSR can be written.
+  - M(keyops.lifecycle.provisioned_keys) and M(keyops.lifecycle.rotated_keys) gather the facts for the placeholders.
+options:
+  _terms:
+    description: The hosts whose variable is returned. The default is the current host.
+    type: list
+    elements: str
+  default:
+    description: The result for a host whose items need no placeholder, instead of its variable.
+    type: raw
+"""
+
+EXAMPLES = r"""
+- name: Inspect the declared keys, whose names may come from facts
+  keyops.lifecycle.private_key_info:
+    keys: "{{ lookup('keyops.lifecycle.declared_keys') | keyops.lifecycle.key_options('private_key_info') }}"
+"""
+
+RETURN = r"""
+_raw:
+  description: The keys of each host. They contain the passphrases and PINs of the items.
+  type: list
+  elements: list
+"""
+
+from typing import Any
+
+from ansible.plugins.lookup import LookupBase
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
+
+
+class LookupModule(LookupBase):
+    """The lookup plugin ``declared_keys``."""
+
+    def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[object]:
+        """Return a list with the keys of each host in ``terms``, or of the current host."""
+        variables = variables or {}
+        results = []
+        for written in (read_host_variables(host, variables) for host in terms) if terms else [variables]:
+            marked = fact_names.mark(self._templar, written)
+            if marked is written and "default" in kwargs:
+                results.append(kwargs["default"])
+            else:
+                templar = self._templar.copy_with_new_env(available_variables=marked)
+                results.append(templar.template(marked.get(fact_names.VARIABLE, [])))
+        return results

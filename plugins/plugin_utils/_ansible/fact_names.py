@@ -1,0 +1,146 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Evaluate the names in ``keyops_keys`` that depend on Ansible's facts, whether or not the run has those facts.
+
+- A name that can be evaluated is left alone. Any other that refers to a fact is marked (unknown_names.py).
+- Facts that this collection gathers never become variables. They exist only while a marked name is evaluated, so a host
+  influences no other option and no other task.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import Names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+
+VARIABLE = "keyops_keys"
+#: Host names and addresses. Never the environment, which may hold secrets.
+SUBSETS = ["!all", "!min", "platform", "network"]
+
+_FACTS = "ansible_facts"
+_PREFIX = "ansible_"
+_IDENTIFIER = re.compile(r"\w+")
+#: Large variables in which the user writes no template.
+_NOT_SEARCHED = frozenset((_FACTS, "groups", "hostvars", "vars"))
+#: A dictionary with one of these options is an item, or a part that is combined into one.
+_ITEM_OPTIONS = ("key", "purpose", "usage", "request")
+#: The options without which short_form.py cannot convert ``names``.
+_EXPANDED_OPTIONS = ("key", "certificate", "purpose", "request")
+
+#: Returns the value that replaces an option, given the option's name and template.
+_Replace = Callable[[str, object], object]
+
+
+def mark(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a host's unevaluated variables with the names marked that lack facts; the same object if there is none."""
+    return _Rewriter(templar, variables, lambda _option, _template: unknown_names.UNKNOWN).rewrite()
+
+
+def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, object]) -> dict[str, Names]:
+    """Return, by key reference, the names of a host's items with these facts.
+
+    Raises:
+        OptionError: A name cannot be evaluated even so.
+    """
+    prefixed = {_PREFIX + name: value for name, value in facts.items()}
+    scope = VariableScope(templar, {**prefixed, **variables, _FACTS: {**facts, **variables.get(_FACTS, {})}})
+
+    def evaluate(option: str, template: object) -> object:
+        try:
+            return scope.evaluate_fully(template, f"{VARIABLE}: {option}")
+        except OptionError as error:
+            raise OptionError(
+                f"{error}. Only the host's own names and addresses were gathered, and not into hostvars; for other "
+                "facts, run the role in a play that gathers them"
+            ) from None
+
+    resolved = _Rewriter(templar, variables, evaluate).rewrite()
+    items = VariableScope(templar, resolved).read_items(VARIABLE, (*_EXPANDED_OPTIONS, *unknown_names.OPTIONS))
+    none: Names = {"subject": None, "subject_alt_name": []}
+    return {str(item.get("key")): {**none, **unknown_names.read(item)} for item in short_form.expand_valid(items)}
+
+
+def fill(keys: Sequence[Any], names_by_key: Mapping[str, Names]) -> list[Any]:
+    """Return an unvalidated list of keys with the unknown names replaced by those that are given."""
+    filled = []
+    for item in keys:
+        names = names_by_key.get(str(item.get("key"))) if unknown_names.are_in(item) else None
+        filled.append(unknown_names.fill(short_form.expand_valid([item])[0], names) if names else item)
+    return filled
+
+
+class _Rewriter:
+    """Replaces the names that lack facts, in ``keyops_keys`` and in the variables from which that list is built."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any], replace: _Replace) -> None:
+        self._templar = templar.copy_with_new_env(available_variables=variables)
+        self._variables = variables
+        self._scope = VariableScope(templar, variables)
+        self._replace = replace
+        self._visited: set[str] = set()
+        self._rewritten: dict[str, object] = {}
+        self._replacements = 0
+
+    def rewrite(self) -> Mapping[str, Any]:
+        """Return the variables with those names replaced."""
+        self._visit(VARIABLE, is_request=False)
+        return {**self._variables, **self._rewritten} if self._rewritten else self._variables
+
+    def _visit(self, name: str, is_request: bool) -> None:
+        if name in self._visited or name in _NOT_SEARCHED or name not in self._variables:
+            return
+        self._visited.add(name)
+        before = self._replacements
+        value = self._rewrite(self._variables[name], is_request)
+        if self._replacements > before:
+            self._rewritten[name] = value
+
+    def _rewrite(self, value: object, is_request: bool) -> object:
+        if isinstance(value, list):
+            return [self._rewrite(member, is_request) for member in value]
+        if not isinstance(value, Mapping):
+            for name in self._list_identifiers(value):
+                self._visit(name, is_request)
+            return value
+        if not is_request and not any(option in value for option in _ITEM_OPTIONS):
+            return {name: self._rewrite(member, is_request) for name, member in value.items()}
+
+        options = dict(value)
+        if "request" in options:
+            options["request"] = self._rewrite(options["request"], is_request=True)
+        for option in unknown_names.OPTIONS:
+            if option in options and self._lacks_facts(options[option]):
+                options[option] = self._replace(option, options[option])
+                self._replacements += 1
+        return options
+
+    def _lacks_facts(self, template: object) -> bool:
+        """Return whether a value refers to a fact, directly or through variables, and cannot be evaluated."""
+        names: set[str] = set()
+        pending = [template]
+        while pending:
+            found = set(self._list_identifiers(pending.pop())) - names
+            names |= found
+            pending += [self._variables[name] for name in found - _NOT_SEARCHED if name in self._variables]
+        if _FACTS not in names and not any(name.startswith(_PREFIX) and name not in self._variables for name in names):
+            return False
+        try:
+            self._scope.evaluate_fully(template, VARIABLE)
+        except OptionError:  # ``resolve`` reports any cause that remains with the facts
+            return True
+        return False
+
+    def _list_identifiers(self, value: object) -> Iterator[str]:
+        """Yield the words in a value's templates, which include the names of all variables that they use."""
+        if isinstance(value, (Mapping, list)):
+            for member in value.values() if isinstance(value, Mapping) else value:
+                yield from self._list_identifiers(member)
+        elif isinstance(value, str) and "{" in value and self._templar.is_template(value):
+            yield from _IDENTIFIER.findall(value)

@@ -1,0 +1,38 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Take the names for a stolen key's replacement from its recorded certificate, where the inventory needs facts."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import Names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: RFC 4514 has no name for this attribute, so a formatted subject has its OID.
+_EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
+
+
+def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_use: str | None) -> Names:
+    """Return the names in a certificate that the vault has for a host's key: the one in use, or else the newest.
+
+    Args:
+        in_use: The DER of the host's certificate, in hexadecimal.
+
+    Raises:
+        OptionError: The vault has none.
+    """
+    known = key_notes.read_certificates(vault, [key_id]) if vault is not None and key_id else []
+    certificates = [issued.read(pem.write("CERTIFICATE", note.der).decode()) for note in known if note.host == host]
+    if not certificates:
+        raise OptionError(
+            f"{location}: its names come from facts, and the vault has no certificate of the key to take them from. "
+            f"Run the playbook rotate with -e keyops_rotate_key_ids={key_id}, which gathers them"
+        )
+    chosen = max(certificates, key=lambda certificate: (certificate.facts.der.hex() == in_use, certificate.validity))
+    subject, alt_names = chosen.names
+    return {"subject": subject.replace(_EMAIL_ADDRESS, "emailAddress=") or None, "subject_alt_name": list(alt_names)}
