@@ -304,7 +304,9 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     if not current_issuer and _is_placeholder(current, csr, inspection, item):
         yield placeholders.explain_kept(item["certificate"], csr.content.key_id)
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
+        is_root = placeholders.is_own_root(csr.usage, current_issuer)
+        remedy = placeholders.KEPT_ROOT if is_root else "Run the playbook rotate to replace it"
         yield (
             f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "
-            f"inventory specifies {item['issuer_id']}. Run the playbook rotate to replace it"
+            f"inventory specifies {item['issuer_id']}. {remedy}"
         )

@@ -32,3 +32,15 @@ def explain_kept(path: str, key_id: str) -> str:
         f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace it, "
         f"give the key a purpose in keyops_keys, or run the playbook rotate with -e keyops_rotate_key_ids={key_id}"
     )
+
+
+def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:
+    """Return whether a certificate is a root from the issuer self_signed. A changed issuer does not replace it."""
+    return usage == "certificate_signing" and installed_issuer_id == SELF_SIGNED
+
+
+#: Why such a root is kept. Typically ``keyops_issuer`` now names this very root, and its item has no issuer.
+KEPT_ROOT = (
+    "It is a root, so it is kept. Set issuer: self_signed for its key or, to have the other issuer certify the key, "
+    "remove the certificate and run the playbook provision"
+)

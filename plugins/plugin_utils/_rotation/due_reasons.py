@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, placeholders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
     HostFacts,
@@ -74,7 +74,8 @@ def find_certificate_reasons(
         yield Reason(f"its CA asks for renewal from {times.format_time(certificate.renew_after)}")
     if certificate.issuer_id and options.issuer_id and certificate.issuer_id != options.issuer_id:
         issuer = escape_controls(certificate.issuer_id)
-        yield Reason(f"its certificate is from the issuer {issuer}, and {options.issuer_id} is wanted")
+        text = f"its certificate is from the issuer {issuer}, and {options.issuer_id} is wanted"
+        yield Reason(text, futility=placeholders.KEPT_ROOT if certificate.is_own_root else "")
     elif certificate.is_placeholder and options.replaces_placeholder:
         yield Reason("its certificate is a self-signed placeholder")
 

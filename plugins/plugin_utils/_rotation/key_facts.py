@@ -54,6 +54,7 @@ class InstalledCertificate:
         renew_after: The time from which its CA asks for renewal (RFC 9773).
         is_revoked: Whether the vault or the CA's records say that it is revoked.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
+        is_own_root: Whether it is a root from the issuer self_signed.
     """
 
     not_before: datetime.datetime
@@ -63,6 +64,7 @@ class InstalledCertificate:
     renew_after: datetime.datetime | None = None
     is_revoked: bool = False
     is_placeholder: bool = False
+    is_own_root: bool = False
 
     @property
     def end(self) -> datetime.datetime:

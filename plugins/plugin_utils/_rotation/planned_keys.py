@@ -290,6 +290,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             renew_after=key.advice.get("renew_after"),
             is_revoked=key.is_revoked,
             is_placeholder=_has_placeholder(key),
+            is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),
         )
     successor = None
     if row["next_key_id"]:

@@ -117,13 +117,17 @@ def test_a_renewed_root_keeps_its_subject_identifier_and_constraints(bench, monk
     assert renewed.extensions.get_extension_for_class(x509.BasicConstraints).value.path_length == 1
 
 
-def test_a_root_serves_the_issuer_authority_and_is_not_renamed(bench):
+def test_a_root_serves_the_issuer_authority_and_keeps_its_issuer_and_name(bench):
     root = declare(bench, "root", usage="certificate_signing")
     provision(bench, root)
     first = read(root)
     leaf = declare(bench)
     provision(bench, leaf, issuer={"authority": {"key": root["key"], "certificate": root["certificate"]}})
     verify(leaf, root)
+
+    for action in ("provisioned_keys", "rotated_keys"):
+        result = bench.succeed(action, keys=[root], issuer=bench.issuer, key_owner="owner")
+        assert "It is a root, so it is kept" in " ".join(result["warnings"])
 
     root["request"]["subject"] = "CN=mistyped"
     assert "Set request.subject to CN=root.example.com" in provision(bench, root)["msg"]
