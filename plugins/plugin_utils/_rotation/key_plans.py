@@ -9,6 +9,7 @@
 - Facts alone determine the plan, so a killed run or a repeated command rotates no key twice: a command names the ID of
   the key to replace, or a time before which keys were generated.
 - A rotation that has started is finished, even if its reason no longer applies.
+- A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
@@ -99,6 +100,8 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     banned = _find_ban_time(host, vault, criteria)
     is_revoked = host.certificate is not None and host.certificate.is_revoked
     key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
+    if options.is_ca and not host.key_id.startswith(tuple(criteria.key_ids)):
+        key_reasons = [replace(reason, futility=_explain_kept_ca_key(host.key_id)) for reason in key_reasons]
     if banned:
         key_reasons.append(Reason("it is banned as compromised"))
     elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
@@ -135,7 +138,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     if all(reason.futility for reason in plan.reasons):
         return _plan_without_renewal(plan, options, host)
     keeps_key = options.reuse_key or host.certificate is None
-    if keeps_key and not key_reasons:
+    if keeps_key and all(reason.futility for reason in key_reasons):
         return _plan_renewal(plan, options)
     if not banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
@@ -177,6 +180,13 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     generate = offer("generate one with the playbook provision", "run", playbook="provision")
     problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
     return KeyPlan(_get_successor_state(host.successor), problem=problem)
+
+
+def _explain_kept_ca_key(key_id: str) -> str:
+    return (
+        "A CA's key is replaced only if it is named, because its certificates depend on it. To replace it, run rotate "
+        f"with -e keyops_rotate_key_ids={key_id}"
+    )
 
 
 def _get_successor_state(successor: Successor) -> str:

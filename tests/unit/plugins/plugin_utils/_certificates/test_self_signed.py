@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -115,6 +116,19 @@ def test_a_renewed_root_keeps_its_subject_identifier_and_constraints(bench, monk
     assert renewed.subject.public_bytes() == first.subject.public_bytes()
     assert renewed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value.digest == b"\1\2"
     assert renewed.extensions.get_extension_for_class(x509.BasicConstraints).value.path_length == 1
+
+
+def test_the_key_of_a_root_is_replaced_only_if_it_is_named(bench):
+    root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
+    provision(bench, root)
+    first = read(root)
+
+    result = rotate(bench, {**root, "algorithm": "ec-p384"})
+    assert read(root) == first
+    key_id = re.search(r"keyops_rotate_key_ids=(\w+)", " ".join(result["warnings"]))[1]
+
+    rotate(bench, root, key_ids=[key_id])
+    assert read(root).public_key() != first.public_key()
 
 
 def test_a_root_serves_the_issuer_authority_and_keeps_its_issuer_and_name(bench):
