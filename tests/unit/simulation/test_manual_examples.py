@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The examples of the README, read from the page and run with a simulated nginx."""
+"""The examples of the README and of the pages on TLS and the CA, read from the pages and run with a simulated nginx."""
 
 import os
 from pathlib import Path
@@ -17,6 +17,9 @@ from simulation.player import playbooks
 from simulation.player.runs import Run, Site
 
 pytestmark = pytest.mark.system
+
+TLS_PAGE = "docs/how-to/tls.md"
+CA_PAGE = "docs/how-to/run-a-ca.md"
 
 
 class Reader:
@@ -84,3 +87,33 @@ def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
     assert "1 recoverable" in reader.run("status").screen
     assert Path(reader.etc, "keyops/mail.csr").exists()
     assert reader.certificate.read_bytes() == certificate
+
+
+def test_a_self_signed_service_moves_to_its_own_ca(reader):
+    (self_signed,) = read_blocks(TLS_PAGE, "Self-signed", "yaml")
+    reader.write_host("web1", self_signed)
+    reader.run("provision")
+    reader.enable_site()
+    reader.verify_site(reader.certificate)
+
+    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
+    (issuer,) = read_blocks(TLS_PAGE, "Your own CA", "yaml")
+    reader.write_host("ca1", ca_keys)
+    reader.hosts["web1"].update(reader.load(issuer))
+    reader.run("provision")
+
+    reader.verify_site(reader.etc / "keyops/ca/root.pem")
+
+
+def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
+    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
+    issuer, web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
+    reader.shared = reader.load(issuer)
+    reader.write_host("web1", web_keys)
+    reader.write_host("ca1", ca_keys)
+
+    reader.run("provision")
+    reader.enable_site()
+
+    reader.verify_site(reader.etc / "keyops/ca/root.pem")
+    assert not reader.run("provision").changed
