@@ -2,7 +2,8 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Enrol three recovery agents, each with their own directory and passphrase
+# Each agent normally runs "keyops-agent enrol NAME". That needs cryptography 48, and the demo also runs with older ones.
+- name: Enrol three recovery agents, each with their own directory
   hosts: localhost
   connection: local
   gather_facts: false
@@ -14,10 +15,9 @@
         name: keyops.lifecycle.agent
       vars:
         keyops_agent: "{{ agent }}"
-        keyops_agent_dir: "{{ demo_folder }}/agents/{{ agent }}"
-        keyops_state_dir: "{{ demo_folder }}/agents/{{ agent }}/state"
-        keyops_agent_passphrase: >-
-          {{ lookup('ansible.builtin.file', demo_folder ~ '/agents/' ~ agent ~ '/passphrase') }}
-      loop: [agent-1, agent-2, agent-3]
+        keyops_agent_dir: "{{ playbook_dir }}/people/{{ agent }}"
+        keyops_state_dir: "{{ playbook_dir }}/people/{{ agent }}/state"
+        keyops_agent_passphrase: "{{ lookup('ansible.builtin.file', playbook_dir ~ '/people/passphrase') }}"
+      loop: [anna, ben, cleo]
       loop_control:
         loop_var: agent

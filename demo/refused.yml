@@ -3,17 +3,17 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Try to archive a key that signs
-  hosts: mail1
+  hosts: web1
   gather_facts: false
   tasks:
-    - name: Archive the signature key, mislabelled as an encryption key
+    - name: Archive the TLS key, mislabelled as an encryption key
       keyops.lifecycle.key_archive:
         vault: "{{ keyops_vault }}"
         key_owner: "{{ inventory_hostname }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         state_dir: "{{ keyops_state_dir }}"
         keys:
-          - key: "{{ demo_host_folder }}/keys/mail-signature.key"
+          - key: "{{ host_dir }}/www.key"
             usage: key_agreement
             accept_declared_usage: true
       register: attempt
@@ -23,3 +23,7 @@
       ansible.builtin.assert:
         that: attempt is failed and 'Refused' in attempt.error_class
         quiet: true
+
+    - name: Show the reason
+      ansible.builtin.debug:
+        msg: ["{{ attempt.error_class }}: {{ attempt.msg }}"]

@@ -85,7 +85,7 @@ _OTHER_RESULTS = {
     "archive": ("__keyops_archived",),
     "deliver": ("__keyops_exported",),
     "request": ("__keyops_selected", "__keyops_requester_found", "__keyops_requester_certified"),
-    "recover": ("__keyops_known", "__keyops_requested"),
+    "recover": ("__keyops_known", "__keyops_pending", "__keyops_choice", "__keyops_requested"),
 }
 
 

@@ -21,7 +21,7 @@ def enrol() -> list[dict]:
     for agent in AGENTS:
         (FOLDER / "agents" / agent).mkdir(mode=0o700, parents=True)
         (FOLDER / "agents" / agent / "passphrase").write_text(secrets.token_hex(16))
-    play(OURS, str(CHECKOUT / "demo" / "enrol.yml"), {"demo_folder": str(FOLDER)})
+    play(OURS, str(CHECKOUT / "tests/benchmark/enrol.yml"), {"demo_folder": str(FOLDER)})
     return [{"name": "security-office", "threshold": 2, "agents": [_agent(agent) for agent in AGENTS]}]
 
 

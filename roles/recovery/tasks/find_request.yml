@@ -12,4 +12,5 @@
 - name: Fail unless there is exactly one
   ansible.builtin.fail:
     msg: "{{ __keyops_pending.open_request_problem }}"
+  register: __keyops_choice
   when: __keyops_pending.open_request_problem is not none
