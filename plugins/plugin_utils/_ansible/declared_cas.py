@@ -104,8 +104,11 @@ class DeclaredCas:
             return None
         host = chain[0].host
         if chain[-1].parent is not None and self.find(chain[-1].parent) is not None:
+            if len(chain) == 1:
+                remedy = offer("To make it a root, add issuer: self_signed to that item", "correct")
+                return f"its item on {host} has itself as its issuer, in issuer or from keyops_issuer. {remedy}"
             remedy = offer("Give the root's item issuer: self_signed", "correct")
-            return f"its item on {host} has no root: the issuers form a cycle. {remedy}"
+            return f"its item on {host} has no root, because the CAs name each other as their issuers. {remedy}"
         if address.host is None and not self._is_controller(host):
             remedy = offer(f"Set issuer.authority.host: {host}", "correct")
             return f"its item is on {host}, but the issuer looks for it on the controller. {remedy}"

@@ -217,7 +217,10 @@ def evaluate_current_certificate(
 
 def _is_placeholder(current: IssuedCertificate, csr: HostCsr | None, inspection: InspectionRow, item: KeyItem) -> bool:
     usage = csr.usage if csr else item["usage"]
-    needs_ca = placeholders.must_come_from_ca(usage, item["issuer_id"], inspection["issuer_id"])
+    wanted_issuer_id = item["issuer_id"]
+    if not wanted_issuer_id and "authority" in (item["issuer"] or {}):
+        wanted_issuer_id = "authority"  # it has no identity until its certificate exists, which this run may create
+    needs_ca = placeholders.must_come_from_ca(usage, wanted_issuer_id, inspection["issuer_id"])
     return needs_ca and current.description["self_signed"]
 
 
@@ -301,8 +304,6 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
             )
 
     current_issuer = inspection["issuer_id"]
-    if not current_issuer and _is_placeholder(current, csr, inspection, item):
-        yield placeholders.explain_kept(item["certificate"], csr.content.key_id)
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
         is_root = placeholders.is_own_root(csr.usage, current_issuer)
         remedy = placeholders.KEPT_ROOT if is_root else "Run the playbook rotate to replace it"
@@ -310,3 +311,5 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
             f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "
             f"inventory specifies {item['issuer_id']}. {remedy}"
         )
+    elif _is_placeholder(current, csr, inspection, item):
+        yield placeholders.explain_kept(item["certificate"], csr.content.key_id)

@@ -75,6 +75,23 @@ def test_a_failure_in_one_round_spares_the_later_rounds(tmp_path):
     assert verifies(leaf, root)
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("host", [None, "web1"])
+def test_a_new_ca_replaces_a_self_signed_certificate_in_the_same_run(tmp_path, host):
+    fleet = NewFleet(tmp_path, "web1")
+    leaf = fleet.declare("web1", "www", "tls_server", "self_signed")
+    assert fleet.provision().succeeded
+    root = fleet.declare("web1", "root", "ca", "self_signed")
+    leaf["issuer"] = build_issuer(root, host)
+
+    predicted = fleet.provision(check_mode=True)
+    assert predicted.succeeded, predicted.message
+    outcome = fleet.provision()
+    assert outcome.succeeded, outcome.message
+    assert verifies(leaf, root)
+    assert not fleet.provision().changed
+
+
 ROOT = {"key": "/srv/root.key", "purpose": "ca", "issuer": "self_signed"}
 
 
@@ -100,11 +117,19 @@ def explain(items, issuer_host="ca1", play=("ca1", "web1"), batch=("ca1", "web1"
         ([ROOT], {"batch": ["web1"]}, "on ca1 has not created that file"),
         ([ROOT], {"lockstep": False}, "this strategy does not wait"),
         ([ROOT], {"issuer_host": None}, "Set issuer.authority.host: ca1"),
-        ([{**ROOT, "issuer": {"authority": {"host": "ca1", "key": ROOT["key"]}}}], {}, "issuer: self_signed"),
+        ([{**ROOT, "issuer": {"authority": {"host": "ca1", "key": ROOT["key"]}}}], {}, "has itself as its"),
     ],
 )
 def test_a_missing_ca_is_explained(items, run, cause):
     assert cause in explain(items, **run)
+
+
+def test_cas_that_name_each_other_are_explained():
+    items = [
+        {"key": key, "purpose": "ca", "issuer": {"authority": {"host": "ca1", "key": other}}}
+        for key, other in [(ROOT["key"], "/srv/other.key"), ("/srv/other.key", ROOT["key"])]
+    ]
+    assert "the CAs name each other as their issuers. Give the root's item issuer: self_signed" in explain(items)
 
 
 @pytest.mark.parametrize("items", [[], [{**ROOT, "state": "absent"}], [{**ROOT, "purpose": "tls_server"}], "mistyped"])

@@ -204,6 +204,16 @@ def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, actio
     assert not run(declare_short(bench, "tls_server"))["changed"]
 
 
+def test_a_placeholder_is_reported_before_the_ca_exists(bench):
+    item = declare(bench)
+    provision(bench, item)
+    root = declare(bench, "root")
+
+    result = provision(bench, item, issuer={"authority": {"key": root["key"], "certificate": root["certificate"]}})
+    assert not result.get("failed")
+    assert "is self-signed, and stays in service" in " ".join(result["warnings"])
+
+
 @pytest.mark.parametrize("action", ["provisioned_keys", "rotated_keys"])
 def test_a_root_is_no_placeholder(bench, action):
     bench.create_vault()
