@@ -29,7 +29,10 @@
           - keyops_reason is defined
           - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
             or keyops_departed_owner is defined
-        fail_msg: Set keyops_reason, and keyops_compromised_keys, keyops_compromised_certificate or keyops_compromised_host; or keyops_departed_owner.
+        fail_msg: >-
+          Set keyops_reason, and name what is compromised. For one key, such as a TLS key, set keyops_compromised_certificate to a copy of its
+          certificate on the controller. Or set keyops_compromised_keys to full key IDs, which are in the audit's audit.json;
+          keyops_compromised_host to ban all keys of a host; or keyops_departed_owner for a person who has left.
         quiet: true
 
     - name: Ban

@@ -200,7 +200,7 @@ def check_id(value: str, option: str) -> str:
     if option == "request_id":
         hint = "The playbook request prints the full ID, and so does agents once the request is approved"
     else:
-        hint = "Full key IDs are in the audit's audit.json, and in the output of status with -e keyops_find=PREFIX"
+        hint = "The audit's audit.json has full key IDs; for an archived key, so has status with -e keyops_find=PREFIX"
     raise OptionError(f"{option}: {value[:80]!r} is not a valid ID; an ID has 64 lower-case hexadecimal digits. {hint}")
 
 

@@ -48,6 +48,8 @@ MODULES = (*_MODULES, "key_certificate")
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart", "verify"}
 #: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
 _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
+#: The maximum number of items whose mistakes one message names.
+_MAX_REPORTED_ITEMS = 10
 
 
 def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
@@ -98,9 +100,27 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
         if module == "key_certificate":
             # The role rotate adds options for this module that users cannot declare.
             return list(map(dict, issuers.list_certificate_items(map(_normalize_item, keys), issuer)))
-        return _select_items(keys, module, issuer, notifies, warn)
+        try:
+            return _select_items(keys, module, issuer, notifies, warn)
+        except OptionError as error:
+            raise OptionError(_add_other_mistakes(str(error), keys)) from None
     except OptionError as error:
         raise OptionError(f"keyops_keys: {error}") from None
+
+
+def _add_other_mistakes(message: str, keys: list[DeclaredKey]) -> str:
+    """Return the message followed by the first mistake of each other item, so that one run shows what to correct."""
+    found = [message]
+    for item in keys:
+        try:
+            _check_option_names(item)
+            _normalize_item(item)
+        except OptionError as error:
+            found.append(str(error))
+    mistakes = list(dict.fromkeys(found))
+    omitted = len(mistakes) - _MAX_REPORTED_ITEMS
+    more = f"; and {omitted} more" if omitted > 0 else ""
+    return "; ".join(mistakes[:_MAX_REPORTED_ITEMS]) + more
 
 
 def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
@@ -150,7 +170,7 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
                 f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}; {unknown[0]} is an option of the "
                 f"key itself, so move it out of {prefix.removesuffix(': ')}"
             )
-        hint = option_hints.explain(unknown, known)
+        hint = option_hints.explain(unknown, known, has_key="key" in item)
         if _has_path_for_key(item):
             hint += f"; {option_hints.PATH_HINT}"
         label = item.get("key") or item.get("path") or "an item without key"

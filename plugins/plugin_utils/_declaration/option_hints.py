@@ -54,18 +54,21 @@ _FOREIGN_OPTIONS = {
     ),
     "omit it: no task copies or returns a private key": ("backup", "return_content"),
 }
+#: For an item that has ``key``, in which ``name`` cannot be meant as the path.
+_FOREIGN_OPTIONS_BESIDE_KEY = {"use names": ("name",), **_FOREIGN_OPTIONS}
 #: For an item that has ``path`` instead of ``key``.
 PATH_HINT = "path: use key for the path of the key file"
 #: More options than these are not listed in a message.
 _MOST_LISTED = 6
 
 
-def explain(unknown: Collection[str], known: Collection[str]) -> str:
+def explain(unknown: Collection[str], known: Collection[str], has_key: bool) -> str:
     """Return what follows the names of unknown options in a message: what to write instead of each."""
     suffix = ""
     unexplained = list(unknown)
-    for hint, foreign in _FOREIGN_OPTIONS.items():
-        names = [name for name in unknown if name in foreign]
+    hints = _FOREIGN_OPTIONS_BESIDE_KEY if has_key else _FOREIGN_OPTIONS
+    for hint, foreign in hints.items():
+        names = [name for name in unexplained if name in foreign]
         if names:
             suffix += f"; {hint}" if len(names) == len(unknown) else f"; {', '.join(names)}: {hint}"
             unexplained = [name for name in unexplained if name not in names]

@@ -73,7 +73,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
 
     given_certificates = _read_certificate(params["certificate"])
     _refuse_successor(task, given_certificates)
-    named_key_ids = {short_ids.require_full_key_id(task.vault, key_id, "key_ids") for key_id in params["key_ids"]}
+    named_key_ids = {_require_key_id(task, key_id) for key_id in params["key_ids"]}
     for certificate in given_certificates:
         named_key_ids.add(certificate.key_id)
 
@@ -182,6 +182,17 @@ def _check_options(params: protocol.Options) -> None:
         raise OptionError("rebuilt: it requires host")
     if params["dest"]:
         compromise_report.check_destination(os.path.abspath(params["dest"]))
+
+
+def _require_key_id(task: ControllerTask[protocol.Options], value: str) -> str:
+    """Return a full key ID, or raise OptionError. A path selects no key: the file may hold its successor by now."""
+    if "/" in value or value.endswith((".key", ".pem")):
+        raise OptionError(
+            f"keyops_compromised_keys (the option key_ids) takes key IDs, and {value[:80]!r} is a path. Instead, set "
+            "keyops_compromised_certificate (the option certificate) to a copy of the key's certificate on the "
+            "controller"
+        )
+    return short_ids.require_full_key_id(task.vault, value, "key_ids")
 
 
 def _read_certificate(path: str | None) -> list[KnownCertificate]:
