@@ -136,6 +136,8 @@ class InstalledRow(TypedDict):
     expires: str | None
     state: str
     unverified: bool
+    #: The state is ``unknown`` only for lack of a certificate: the key itself was seen.
+    uncertified: bool
 
 
 class CaRow(TypedDict):
@@ -158,6 +160,7 @@ class CertificateSummary(TypedDict):
     overdue: list[InstalledRow]
     unusable: list[InstalledRow]
     unknown: list[InstalledRow]
+    uncertified: list[InstalledRow]
     unverified: list[InstalledRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]

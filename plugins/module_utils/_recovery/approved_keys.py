@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, open_key, share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
@@ -337,7 +337,7 @@ def _build_recovery_error(
     reasons = "; ".join(messages) or "the vault has no record of it for the request's key owner"
     message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}. "
     if missing_approvals:
-        message += offer("Collect the agents' replies with the playbook agents", "collect_replies") + ". "
+        message += offer(COLLECT_REPLIES, "collect_replies") + ". "
     if problems or has_unusable_approval:
         cause = "Correct the cause, or" if problems else "An approval is older than a change of agents, so"
         message += f"{cause} {offer('request the key again with another keyops_reason', 'request_again')}. "

@@ -69,12 +69,14 @@ class ObservedKey:
         certificate: None if no run has seen one, or the last one found it or its key missing.
         ahead: The value of ``keyops_rotate_ahead``.
         is_pending: Its services have not been observed with this certificate.
+        is_present: The last run found the key itself. This is recorded only while it has no certificate.
     """
 
     certificate: Certificate | None = None
     ahead: str = f"{due_dates.DEFAULT_AHEAD.days}d"
     has_services: bool = False
     is_pending: bool = False
+    is_present: bool = False
 
     def set_certificate(self, certificate: Certificate | None) -> None:
         """Take over what a certificate file has. If that lacks the chain, keep what is known from another file."""
@@ -85,7 +87,7 @@ class ObservedKey:
 
 #: By key reference.
 ObservedKeys = dict[str, ObservedKey]
-_KEY_FIELDS = {"certificate": dict, "ahead": str, "has_services": bool, "is_pending": bool}
+_KEY_FIELDS = {"certificate": dict, "ahead": str, "has_services": bool, "is_pending": bool, "is_present": bool}
 _CERTIFICATE_FIELDS = get_type_hints(Certificate)
 
 
@@ -198,14 +200,15 @@ def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, 
     return update(vault, host, change) if texts else []
 
 
-def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate]) -> list[str]:
-    """Record the certificates of recovered keys that an earlier run has found missing, and return warnings."""
+def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate | None]) -> list[str]:
+    """Record recovered keys that an earlier run has found missing, with their certificates, and return warnings."""
 
     def change(keys: ObservedKeys) -> None:
         respell(keys, certificates)
         for key in keys.keys() & certificates.keys():
             if keys[key].certificate is None:
                 keys[key].certificate = certificates[key]
+                keys[key].is_present = True
                 keys[key].is_pending = keys[key].has_services
 
     return update(vault, host, change) if certificates else []
@@ -214,6 +217,8 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
 def _dump(observed: ObservedKey) -> dict[str, Any]:
     members = asdict(observed)
     members["certificate"] = members["certificate"] or {}
+    if observed.certificate or not observed.is_present:
+        del members["is_present"]  # earlier releases would not read the certificate of such an entry
     return members
 
 
@@ -227,12 +232,15 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
     return keys
 
 
-def _parse_key(members: Mapping[str, Any]) -> ObservedKey:
+def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
+    members = {"is_present": False, **stored}  # that member is optional
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
-    return ObservedKey(certificate, members["ahead"], members["has_services"], members["is_pending"])
+    return ObservedKey(
+        certificate, members["ahead"], members["has_services"], members["is_pending"], members["is_present"]
+    )
 
 
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:

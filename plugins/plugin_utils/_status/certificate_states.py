@@ -135,7 +135,16 @@ def _evaluate_dates(observed: ObservedKey, now: datetime.datetime) -> str:
 
 
 def _describe(host: str, key: str, observed: ObservedKey, state: str) -> InstalledRow:
-    row = InstalledRow(host=host, key=key, key_id=None, issuer=None, expires=None, state=state, unverified=False)
+    row = InstalledRow(
+        host=host,
+        key=key,
+        key_id=None,
+        issuer=None,
+        expires=None,
+        state=state,
+        unverified=False,
+        uncertified=state == UNKNOWN and observed.is_present,
+    )
     if observed.certificate:
         row["key_id"] = observed.certificate.key_id
         row["issuer"] = observed.certificate.issuer
@@ -204,15 +213,19 @@ def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[
         return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
 
     unverified = [row for row in rows if row["unverified"]]
+    uncertified = [row for row in rows if row["uncertified"]]
+    unseen = [row for row in rows if row["state"] == UNKNOWN and not row["uncertified"]]
     found = Counter(row["state"] for row in rows)
     counts = {state: found[state] for state in STATES}
     counts["unverified"] = len(unverified)
+    counts["uncertified"] = len(uncertified)
     return CertificateSummary(
         counts=counts,
         next_to_expire=select(IN_TIME),
         overdue=select(OVERDUE),
         unusable=select(UNUSABLE),
-        unknown=select([UNKNOWN]),
+        unknown=[*unseen, *uncertified][:_MAX_EXAMPLES],
+        uncertified=uncertified[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
         cas=cas,
         unrecorded_hosts=unrecorded,

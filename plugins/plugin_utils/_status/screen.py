@@ -125,7 +125,8 @@ def _describe_volumes(summary: VolumeSummary | None) -> _RawSections:
 
 def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     """Return the sections about certificates, their services and their CAs."""
-    counts = summary["counts"]
+    counts = _count_certificates(summary)
+    unseen = [row for row in summary["unknown"] if not row["uncertified"]]
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -137,15 +138,24 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "OVERDUE": format_rows(summary["overdue"], certificate_states.OVERDUE, "{state}, valid until {expires}"),
         "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
-        "Unknown": format_rows(summary["unknown"], ["unknown"], "the key or its certificate was not seen"),
+        "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
+        "No certificate": format_rows(summary["uncertified"], ["uncertified"], "the key is present"),
         "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
         "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
     }
 
 
-def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
+def _count_certificates(summary: CertificateSummary) -> dict[str, int]:
+    """Return the counts for the screen, on which a key that only lacks its certificate is not unknown."""
     counts = summary["counts"]
+    return {**counts, "unknown": counts["unknown"] - counts["uncertified"]}
+
+
+def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
+    counts = _count_certificates(summary)
     parts = [f"{counts[state]} {state}" for state in certificate_states.STATES if counts[state]]
+    if counts["uncertified"]:
+        parts.append(f"{counts['uncertified']} not installed")
     if not parts:
         return []
 

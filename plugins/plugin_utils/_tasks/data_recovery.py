@@ -104,7 +104,10 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
     task, unreadable_files = key_recovery.import_approvals(task, request_id)
 
-    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.report_damaged_files(unreadable_files):
+    with (
+        task.log.refusals_recorded("recover_data", key_ids),
+        key_recovery.explain_missing_approvals(task, request_id, unreadable_files),
+    ):
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         if disk_requests.find_disk_keys(contents.revisions):
             remedy = offer("use the playbook recover for it", "correct")

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -70,7 +70,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     task, file_problems = import_approvals(task, request_id)
 
     event_keys: list[tuple[str, str]] = []
-    with task.log.refusals_recorded("recover", key_ids), report_damaged_files(file_problems):
+    with task.log.refusals_recorded("recover", key_ids), explain_missing_approvals(task, request_id, file_problems):
         head = event_log.read_head(task.vault)
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         disk_keys = disk_requests.find_disk_keys(contents.revisions)
@@ -114,7 +114,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     result = add_warnings(reply.raw, warnings)
 
     with (
-        report_damaged_files(file_problems),
+        explain_missing_approvals(task, request_id, file_problems),
         other_owners.suggest_on_failure(task.vault, request_id, contents.revisions),
     ):
         _require_all_recovered(task, reply.results, result)
@@ -133,16 +133,15 @@ def _is_complete(task: ControllerTask[protocol.Options], request_id: str, rows: 
 
 def _list_installed(
     items: Sequence[protocol.KeyItem], reply: HostReply[protocol.RecoverReply, protocol.Row]
-) -> dict[str, observed_keys.Certificate]:
-    """Return, by location, the certificate that the host has for each recovered key."""
+) -> dict[str, observed_keys.Certificate | None]:
+    """Return, by location, the certificate that the host has for each recovered key, or None."""
     texts = reply.relay.get("installed", {})
+    present_ids = {row.get("key_id") for row in reply.results if not row.get("refusal")}
     installed = {}
     for item in items:
-        if item["key_id"] not in texts:
-            continue
-        certificate = observed_keys.read_certificate(texts[item["key_id"]], item["key_id"])
-        if certificate:
-            installed[item["key"]] = certificate
+        key_id = item["key_id"]
+        if key_id in present_ids:
+            installed[item["key"]] = observed_keys.read_certificate(texts[key_id], key_id) if key_id in texts else None
     return installed
 
 
@@ -299,18 +298,34 @@ def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, Rel
 
 
 @contextlib.contextmanager
-def report_damaged_files(problems: Sequence[str]) -> Iterator[None]:
-    """If the ``with`` block fails for lack of agents' approvals, prefix its error with the damaged approval files.
+def explain_missing_approvals(
+    task: ControllerTask[_OptionsT], request_id: str, problems: Sequence[str]
+) -> Iterator[None]:
+    """If the ``with`` block fails for lack of agents' approvals, add to its error where their replies belong.
 
-    Waiting for the agents who sent these files would not help.
+    The error begins with the ``problems`` of damaged files: waiting for the agents who sent these would not help.
     """
     try:
         yield
     except HostFailed as error:
-        if not problems or error.result.get("error_class") != QuorumNotReached.__name__:
+        if error.result.get("error_class") != QuorumNotReached.__name__:
             raise
-        message = f"{len(problems)} approval file(s) are damaged or unreadable: {'; '.join(problems)}. Without them, "
-        raise HostFailed({**error.result, "msg": message + str(error)}) from None
+        message = str(error).replace(COLLECT_REPLIES, f"{COLLECT_REPLIES}. {_locate_replies(task, request_id)}", 1)
+        if problems:
+            damage = f"{len(problems)} approval file(s) are damaged or unreadable: {'; '.join(problems)}"
+            message = f"{damage}. Without them, {message}"
+        raise HostFailed({**error.result, "msg": message}) from None
+
+
+def _locate_replies(task: ControllerTask[_OptionsT], request_id: str) -> str:
+    """Return a sentence on how the agents' answers reach this task."""
+    if task.params["agent_files"]:
+        return f"Save the approval files in {task.params['agent_files']}"
+    if task.params["letters"]:
+        directory = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False).directory
+        if directory:
+            return f"Save the replies in {directory}/inbox"
+    return "Replies in files are stored by the playbook agents"
 
 
 def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:

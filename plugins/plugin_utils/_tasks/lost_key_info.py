@@ -191,7 +191,8 @@ def _explain_open_request_problem(host: str, requests: Sequence[protocol.Pending
     if not requests:
         return (
             f"{host} has no open recovery request: none was created with this keyops_state_dir, or it is complete or "
-            "has expired. Run the playbook request."
+            "has expired. A completed recovery needs no new request; the playbook status shows it. Otherwise run the "
+            "playbook request."
         )
     if len(requests) == 1:
         return None

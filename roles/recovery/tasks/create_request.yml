@@ -27,7 +27,7 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + [__keyops_next_run] }}"
+    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + __keyops_next_run }}"
   vars:
     __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
@@ -41,9 +41,13 @@
         + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
         or ('The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
         else '(check mode) No letter was written.') }}"
-    __keyops_next_run: >-
-      When they have approved, run the playbook {{ 'drill again' if __keyops_is_drill | default(false)
-      else 'recover' if keyops_request.volumes else 'recover, or restore_host again' }}.
+    __keyops_next_playbook: >-
+      {{ 'drill' if __keyops_is_drill | default(false) else 'restore_host' if __keyops_skips_requested | default(false) else 'recover' }}
+    __keyops_next_run:
+      - "When they have approved, run {{ 'this' if __keyops_next_playbook == 'recover' else 'this again, with any other variables of this run' }}:"
+      - >-
+        ansible-playbook {{ ansible_inventory_sources | default([]) | map('quote') | map('regex_replace', '^', '-i ') | join(' ') }}
+        keyops.lifecycle.{{ __keyops_next_playbook }} -e {{ ('keyops_host=' ~ inventory_hostname) | quote }}
 
 - name: Keep each owner's request for the summary and the role testing
   ansible.builtin.set_fact:

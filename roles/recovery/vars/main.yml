@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 __keyops_request_id: "{{ keyops_request_id if keyops_request_id is defined else __keyops_pending.open_requests[0].request_id }}"
+__keyops_has_request: "{{ keyops_request_id is defined or __keyops_pending.open_requests | length > 0 }}"
 # keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # Check mode does not write a new certificate to the requester's file.

@@ -44,6 +44,10 @@ class Site:
         outcome = self.play(playbook, **variables)
         assert not outcome.succeeded and text in outcome.message, outcome.message
 
+    def show_status(self):
+        """Return the screen without its line breaks, which depend on the length of the paths."""
+        return " ".join(self.run("status").screen.replace('", "', " ").split())
+
     def list_letters(self, step="approve"):
         return [(agent, path) for agent, path in self.office.list_waiting_letters() if f"-{step}-" in path.name]
 
@@ -70,6 +74,7 @@ def test_request_writes_the_letters_and_recover_reads_the_replies(site):
     assert not site.office.outbox.exists()
     screen = site.run("request").screen
     assert len(site.list_letters()) == 3 and all(path.name in screen for _agent, path in site.list_letters())
+    assert "keyops.lifecycle.recover -e keyops_host=host1" in screen
     assert not site.run("request").changed
 
     site.answer(2)
@@ -81,6 +86,29 @@ def test_request_writes_the_letters_and_recover_reads_the_replies(site):
     status = drill.read_status_file(site.world)
     assert not status["letters"] and not status["requests"]
     assert status["certificates"]["counts"]["valid"] == 1 and not status["certificates"]["unknown"]
+
+    repeated = site.run("recover")
+    assert not repeated.changed and "Nothing to recover" in repeated.screen
+
+
+@pytest.mark.system
+def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
+    site.key = site.key.with_name("other.key")
+    item = {"key": str(site.key), "purpose": "smime_encryption", "names": ["anna@example.com"], "issuer": False}
+    site.host.variables["keyops_keys"] = [item]
+    site.run("provision")
+    assert "other.key: the key is present" in site.show_status()
+    site.key.unlink()
+    site.fail("provision", "lost")
+    assert "other.key: the key or its certificate was not seen" in site.show_status()
+
+    site.run("request")
+    site.answer(2)
+    site.run("recover")
+    screen = site.show_status()
+    assert "other.key: the key is present" in screen and "was not seen" not in screen
+    counts = drill.read_status_file(site.world)["certificates"]["counts"]
+    assert counts["unknown"] == counts["uncertified"] == 1
 
 
 @pytest.mark.system
@@ -133,7 +161,7 @@ def test_several_open_requests_need_an_id(site):
 
 @pytest.mark.full
 def test_restore_host_takes_two_runs(site):
-    site.run("restore_host")
+    assert "keyops.lifecycle.restore_host -e keyops_host=host1" in site.run("restore_host").screen
     site.answer(2)
     site.run("restore_host")
     assert site.key.exists() and not site.list_letters()

@@ -13,6 +13,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
@@ -229,6 +230,7 @@ _FILTERS = {
     },
     "path_join": lambda parts: os.path.join(*parts),
     "product": itertools.product,
+    "quote": shlex.quote,
     "realpath": os.path.realpath,
     "regex_replace": lambda text, pattern, replacement: re.sub(pattern, replacement, text),
     "to_json": json.dumps,
