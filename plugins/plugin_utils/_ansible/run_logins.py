@@ -46,8 +46,8 @@ class RunMemory:
     def __init__(self) -> None:
         """Start a run. Workers must be forked afterwards."""
         self.secret = secrets.token_hex(32)
-        self._descriptor, path = tempfile.mkstemp(prefix="keyops-logins-")
-        os.unlink(path)
+        with tempfile.TemporaryFile(prefix="keyops-logins-") as file:
+            self._descriptor = os.dup(file.fileno())
         fcntl.fcntl(self._descriptor, fcntl.F_SETFL, os.O_APPEND)
 
     def close(self) -> None:
