@@ -32,6 +32,8 @@ MEANT = {
     **{f"/roles/prepare/main/{name}/default": "without effect" for name in ("keyops_efs", "keyops_efs_packages")},
     "/roles/prepare/main/keyops_packages/default": "the same names on Debian; other systems have their own",
 }
+#: A role's spec only validates a variable. This one still takes a dictionary, and the string self_signed as well.
+WIDENED = "/main/keyops_issuer/type was 'dict' and is 'raw'"
 
 
 def broken(released: object, present: object, place: str = "") -> Iterator[str]:
@@ -65,6 +67,7 @@ def _present() -> dict:
 def test_a_play_finds_all_that_it_used(release: Path, present: dict) -> None:
     meant = MEANT if release.stem == "a03f6f0" else {}
     missing = [line for line in broken(json.loads(release.read_text()), present) if line.split(" ")[0] not in meant]
+    missing = [line for line in missing if not line.endswith(WIDENED)]
     assert not missing, "\n".join(missing)
 
 
