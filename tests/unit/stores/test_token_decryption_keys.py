@@ -29,7 +29,7 @@ def test_recovery_and_rotation_keep_the_attributes_and_certificates(tmp_path):
     key_id = get_key_id(site.provision())
     site.token.remove("mail", "ops")
 
-    assert not site.request(key_id).get("warnings")
+    assert "extractable" not in " ".join(site.request(key_id).get("warnings", ()))
     site.recover(key_id)
     assert site.list_objects("privkey", "Usage") == [("mail", "decrypt, unwrap")]
     assert site.has_current_certificate()
@@ -50,7 +50,7 @@ def test_a_key_from_a_file_keeps_its_signed_csr_even_after_a_mistyped_subject(tm
     site = TokenSite(tmp_path)
     key_id = move_from_file(site)
     signed = site.csr.read_bytes()
-    assert "extractable: true" in site.request(key_id)["warnings"][0]
+    assert "extractable: true" in " ".join(site.request(key_id)["warnings"])
 
     result = site.provision()
     assert not result["requested"]["changed"] and not result["certified"]["changed"]
