@@ -11,7 +11,7 @@
 
 - name: Check whether a request is needed
   ansible.builtin.include_tasks: look.yml
-  when: not __keyops_has_request
+  when: not __keyops_has_request | bool
 
 - name: Fail unless there is exactly one, or none is needed
   ansible.builtin.fail:
@@ -19,11 +19,11 @@
   register: __keyops_choice
   when:
     - __keyops_pending.open_request_problem is not none
-    - __keyops_has_request or __keyops_known.lost | length > 0 or __keyops_known.restore_problem is not none or __keyops_known.unknown_host is not none
+    - __keyops_has_request | bool or __keyops_known.lost | length > 0 or __keyops_known.restore_problem is not none or __keyops_known.unknown_host is not none
 
 - name: Show that there is nothing to recover
   ansible.builtin.debug:
     msg: >-
       Nothing to recover: {{ inventory_hostname }} has no open recovery request, and none of its keys is lost. If a request for other keys has
       expired, run the playbook request again.
-  when: not __keyops_has_request
+  when: not __keyops_has_request | bool

@@ -11,7 +11,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     request_id: "{{ __keyops_request_id }}"
   register: __keyops_requested
-  when: __keyops_has_request and keyops_recover_keys is not defined and keyops_recover_into is not defined
+  when: __keyops_has_request | bool and keyops_recover_keys is not defined and keyops_recover_into is not defined
 
 - name: Check that every key has a destination on this host
   ansible.builtin.assert:
@@ -24,7 +24,7 @@
   vars:
     __keyops_without_destination: >-
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
-  when: __keyops_has_request and keyops_recover_keys is not defined and keyops_recover_into is not defined
+  when: __keyops_has_request | bool and keyops_recover_keys is not defined and keyops_recover_into is not defined
 
 - name: Refuse to drop a passphrase because an item's path is mistyped
   keyops.lifecycle.lost_key_info:
@@ -54,7 +54,7 @@
         # The action reads keyops_policy itself. In the option policy, a policy file that is missing would fail the task.
         __keyops_reads_policy: true
       register: __keyops_recovery
-      when: __keyops_has_request
+      when: __keyops_has_request | bool
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
@@ -81,9 +81,9 @@
       {{ keyops_recover_keys | default(__keyops_destinations) | rejectattr('certificate', 'defined')
          | rejectattr('certificates_path', 'defined') | map(attribute='key')
          | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
-  when: __keyops_has_request and keyops_recover_into is not defined and __keyops_without_file | length > 0
+  when: __keyops_has_request | bool and keyops_recover_into is not defined and __keyops_without_file | length > 0
 
 - name: Show how to use the recovered disk keys
   ansible.builtin.debug:
     msg: "{{ __keyops_recovery.next_steps }}"
-  when: __keyops_has_request and __keyops_recovery.next_steps | length > 0
+  when: __keyops_has_request | bool and __keyops_recovery.next_steps | length > 0
