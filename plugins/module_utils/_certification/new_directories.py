@@ -15,5 +15,5 @@ def get_first_file(key: str, csr_path: str) -> str:
 
 
 def list_missing(key: str, csr_path: str) -> list[str]:
-    """Return the missing directories of a key's first file. Whoever writes that file creates them."""
+    """Return the missing directories of a key's first file. They are created when that file is written."""
     return safe_directories.list_missing_parents(get_first_file(key, csr_path))
