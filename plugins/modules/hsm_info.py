@@ -183,7 +183,11 @@ results:
           returned: always
           contains:
             name:
-              description: Name of the tested property, stable across releases.
+              description: >-
+                Name of the tested property, stable across releases. One of V(signing_key_does_not_decrypt),
+                V(decryption_key_does_not_sign), V(signing_key_does_not_agree), V(agreement_key_does_not_sign),
+                V(usage_cannot_be_changed), V(copies_keep_usage), V(copies_stay_inside), V(sensitive_is_not_read),
+                V(unextractable_is_not_wrapped) and V(wrap_with_trusted).
               type: str
               returned: always
               sample: copies_keep_usage

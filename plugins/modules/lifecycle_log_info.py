@@ -155,7 +155,13 @@ events:
       type: str
       returned: success
     action:
-      description: What was done.
+      description:
+        - What was done. The main actions on keys are V(provision), V(register), V(archive), V(certify), V(freeze),
+          V(export) and V(deliver), and those of a recovery are V(request), V(approve) and V(recover).
+        - For agents, they are V(hand_over), V(take_over), V(replace_agent), V(reshare), V(prove), V(retire_revision)
+          and V(write_off).
+        - For retention, they are V(decide), V(destroy), V(hold), V(lift_hold) and V(deposit).
+        - For the vault, they are V(migrate), V(merge), V(accept_rollback) and V(accept_new_vault).
       type: str
       returned: success
       sample: archive

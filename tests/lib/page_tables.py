@@ -64,12 +64,7 @@ def render_refusals() -> str:
 
 def render_policy_checks() -> str:
     """Return the table of the changes that a policy restricts."""
-    return _render_table(["when", "modules", "rules", "a violation is", "exceptions"], policy_tables.list_checks())
-
-
-def render_policy_exemptions() -> str:
-    """Return the table of the changes that a policy does not restrict."""
-    return _render_table(["when", "modules", "why no rule applies"], policy_tables.list_exemptions())
+    return _render_table(["when", "rules", "a violation is", "exceptions"], policy_tables.list_checks())
 
 
 def render_findings() -> str:
@@ -239,7 +234,6 @@ TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/audit.md", "findings"): render_findings,
     ("docs/reference/errors.md", "errors"): render_errors,
     ("docs/reference/policy.md", "checks"): render_policy_checks,
-    ("docs/reference/policy.md", "exemptions"): render_policy_exemptions,
     **{("docs/reference/keys.md", topic): partial(render_key_options, topic) for topic in _KEY_TOPICS},
     **_list_role_tables(ROLES),
 }

@@ -68,8 +68,8 @@ def test_the_list_of_playbooks_names_variables_that_users_can_set() -> None:
 
 def test_every_refusal_of_a_key_is_in_the_table() -> None:
     classes = {cls.__name__ for cls in _errors.ArchiveRefusal.__subclasses__()} - {"DestroyedRefused"}
-    assert "| `HandoverDeclinedRefused` |" in (CHECKOUT / "docs/reference/usage.md").read_text()
-    classes.remove("HandoverDeclinedRefused")  # not about usage, so it is among the other refusals
+    assert "| `HandoverDeclinedRefused` |" in (CHECKOUT / "docs/reference/errors.md").read_text()
+    classes.remove("HandoverDeclinedRefused")  # not about usage, so only the list of all errors has it
     assert classes <= set(re.findall(r"\w+Refused|EvidenceNotReadable", page_tables.render_refusals()))
 
 

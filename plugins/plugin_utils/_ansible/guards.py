@@ -5,7 +5,7 @@
 """What each action can destroy, and which rules of a policy apply to it.
 
 Every action declares its ``Guards``; there is no default. The checks run in the entry files, because most concern one
-key among many. tests/unit/test_guards.py runs every declared guard, and docs/reference/policy.md lists the policy's.
+key among many. tests/unit/test_guards.py runs every declared guard, and docs/reference/policy.md lists policy checks.
 """
 
 from __future__ import annotations

@@ -96,7 +96,7 @@ class Round:
         """Kind and label of every object: ``("Private", "agrees")``, sorted.
 
         Without those that have no attributes at all, because SoftHSM was killed before it wrote one: nobody can tell
-        that they are keys, so nothing removes them (docs/reference/tokens.md).
+        that they are keys, so nothing removes them.
         """
         objects, kind = [], ""
         for line in self.host.objects(token).splitlines():

@@ -1,6 +1,9 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
+#
+# There is no recipient_usage_period, because the standard lets the private key for stored email outlive the public key.
+# The standard has no key type for CAs, so their keys get the period of signature keys.
 ---
 version: 1
 name: nist-sp800-57
