@@ -81,7 +81,7 @@ _DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
 #: By step, the results whose failure its reader can miss: those of helper tasks, and those that a role fails for later.
 _OTHER_RESULTS = {
-    "provision": ("__keyops_provisioned", "__keyops_initialized_tokens"),
+    "provision": ("__keyops_provisioned", "__keyops_initialized_tokens", "__keyops_missing_cas"),
     "archive": ("__keyops_archived",),
     "deliver": ("__keyops_exported",),
     "request": ("__keyops_selected", "__keyops_requester_found", "__keyops_requester_certified"),
@@ -263,6 +263,9 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
     for key in variables.get("__keyops_provisioned", {}).get("without_request", ()):
         yield _Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
     certified = _find_certified(variables, "__keyops_provisioned")
+    for found in _list_rows(variables, "__keyops_ca_files"):
+        if not found.get("stat", {}).get("exists"):
+            certified.difference_update(found["__keyops_unchecked_ca"]["needed_by"])
     for row in _list_rows(variables.get("__keyops_provisioned", {}), "certified"):
         if row["problem"]:
             done = row["key"] in certified

@@ -147,6 +147,15 @@ without_request:
   type: list
   elements: str
   version_added: 1.2.0
+unchecked_cas:
+  description:
+    - The CAs on other hosts that the inventory declares and a predicted certificate needs, but that this run would not
+      create in time. The prediction holds only if they exist.
+    - Each has its C(host) and C(certificate), the keys in C(needed_by), and the C(obstacle) to its creation.
+  returned: in check mode, when there are any
+  type: list
+  elements: dict
+  version_added: 1.2.0
 failed_keys:
   description: The keys that have a problem.
   returned: when a step has failed

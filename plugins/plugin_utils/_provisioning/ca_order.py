@@ -9,6 +9,8 @@ the role provision runs in rounds: first for the roots' CSRs, then for those of 
 
 A CSR for a CA on a host or a token always waits. One for a CA in the controller's files waits only while that CA has no
 certificate, so an existing CA costs no further task.
+
+Check mode submits no CSR. If the run would not create a CA on a host in time, the role looks for its certificate there.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
@@ -35,6 +38,15 @@ class NewCas:
 
     items: list[KeyItem] = field(default_factory=list, repr=False)
     obstacles: dict[str, str] = field(default_factory=dict)
+
+
+class UncheckedCa(TypedDict):
+    """An item of the return value ``unchecked_cas``."""
+
+    host: str
+    certificate: str
+    needed_by: list[str]
+    obstacle: str
 
 
 def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) -> NewCas:
@@ -66,3 +78,22 @@ def assign_rounds(result: TaskResult, items: Sequence[KeyItem], cas: DeclaredCas
     for row in result.get("certified", {}).get("waiting", ()):
         address = declared_cas.read_address(issuers.get(row.get("declared_key", row["key"])))
         row["round"] = sum(not ca.is_root for ca in cas.list_chain(address))
+
+
+def list_unchecked_cas(result: TaskResult, items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:
+    """Return the CAs on hosts that must exist already, for the certificates that provisioned_keys has predicted."""
+    rows = result.get("certified", {}).get("results", ())
+    predicted = {row["key"] for row in rows if row["changed"] and row["problem"]}
+    unchecked: dict[tuple[str, str], UncheckedCa] = {}
+    for item in items:
+        address = declared_cas.read_address(item["issuer"])
+        if item["key"] not in predicted or item["issuer"] is None or address is None:
+            continue
+        settings = item["issuer"]["authority"]
+        obstacle = cas.find_obstacle(address) if "host" in settings else None
+        if obstacle is None:
+            continue
+        host, certificate = str(settings["host"]), str(settings["certificate"])
+        ca = UncheckedCa(host=host, certificate=certificate, needed_by=[], obstacle=obstacle)
+        unchecked.setdefault((host, certificate), ca)["needed_by"].append(str(item["key"]))
+    return list(unchecked.values())

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     SubjectKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import (
+    IsolatedResult,
     PassResult,
     build_error_row,
 )
@@ -175,6 +176,23 @@ def build_checks(
         )
         checks.append(check)
     return checks
+
+
+def report_held_keys(causes: Mapping[str, ErrorRow]) -> IsolatedResult:
+    """Return the failure for the keys that were not generated. Its message gives each cause once."""
+    errors: dict[str, ErrorRow] = {}
+    keys_by_cause: dict[str, list[str]] = {}
+    for key, cause in causes.items():
+        errors[key] = {"class": cause["class"], "message": f"{key} was not generated: {cause['message']}"}
+        keys_by_cause.setdefault(cause["message"], []).append(key)
+
+    messages = []
+    for message, keys in keys_by_cause.items():
+        verb = "was" if len(keys) == 1 else "were"
+        messages.append(f"{', '.join(keys)} {verb} not generated: {message}")
+    error_class = next(iter(causes.values()))["class"]
+    result = {"changed": False, "failed": True, "msg": ". ".join(messages), "error_class": error_class}
+    return IsolatedResult(result, errors)
 
 
 def stage_items(items: ItemsByModule, staged_paths: Mapping[str, str]) -> dict[str, list[Any]]:

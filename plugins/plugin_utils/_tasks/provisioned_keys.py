@@ -143,6 +143,9 @@ def _run_for_keys(task: _Task, declared: Sequence[object], cas: DeclaredCas | No
     result = pass_results.combine(outcome)
     if cas is not None:
         ca_order.assign_rounds(result, task.params["certify"], cas)
+        unchecked_cas = ca_order.list_unchecked_cas(result, task.params["certify"], cas) if task.check_mode else []
+        if unchecked_cas:
+            result["unchecked_cas"] = unchecked_cas
     for path, recipients in result.get("archived", {}).get("recipients", {}).items():
         task.show(escape_controls(f"{task.host}: the recipient of {path} is {recipients[0]}"))
     if unfinished:
@@ -272,7 +275,7 @@ def _provision_around(
         key = row["key"]
         error = row["error"] or issuer_errors.get(key)
         if error:
-            errors[key] = {"class": error["class"], "message": f"{key} was not generated: {error['message']}"}
+            errors[key] = error
         elif key in staged_paths:
             to_stage[key] = staged_paths[key]
 
@@ -286,7 +289,7 @@ def _provision_around(
     first_certificates.explain_moved_keys(outcome, to_stage.values())
     first_certificates.explain_outdated_keys(outcome, to_stage.values())
     if errors:
-        outcome.add("checked", IsolatedResult({"changed": False, **isolation.build_failure(errors)}, errors))
+        outcome.add("checked", first_certificates.report_held_keys(errors))
 
     certified = _list_certified(outcome)
     final_paths = {staged_path: key for key, staged_path in to_stage.items() if staged_path in certified}

@@ -27,8 +27,10 @@
 - name: Fail for the keys that have a problem
   ansible.builtin.fail:
     msg: >-
-      {%- for key, cause in __keyops_certify_problems.items() -%}
-      {{ '' if key in __keyops_certified | default([]) else 'No certificate for ' }}{{ key }}: {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
+      {%- for cause, problems in __keyops_certify_problems.items() | list | groupby('1') -%}
+      {%- set keys = problems | map('first') | list -%}
+      {{ '' if keys[0] in __keyops_certified | default([]) else 'No certificate for ' }}{{ keys | join(', ') }}:
+      {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
   when:
     - __keyops_certify_problems | length > 0
     - __keyops_defers_failure is undefined  # rotate fails at its own end

@@ -30,6 +30,10 @@
             __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
             __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
           when: __keyops_waiting | length > 0
+
+        - name: Predict whether the CAs that this run does not create can sign
+          ansible.builtin.include_tasks: unchecked_cas.yml
+          when: __keyops_provisioned.unchecked_cas is defined
       always:
         - name: Move the staged keys that have their certificates into service
           ansible.builtin.include_tasks: staged.yml

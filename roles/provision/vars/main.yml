@@ -13,7 +13,7 @@ __keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | l
 __keyops_is_unfinished: >-
   {{ (__keyops_provisioned is skipped and (__keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
-     or __keyops_has_lost | bool or __keyops_waiting | length > 0 }}
+     or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.unchecked_cas is defined }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
 # The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file.
 __keyops_unarchived: >-

@@ -41,21 +41,31 @@ def test_one_run_certifies_root_intermediate_and_leaf(tmp_path, hosts, names_hos
 
 
 @pytest.mark.system(except_first=1)
-@pytest.mark.parametrize("host", [None, "ca1"])
+@pytest.mark.parametrize("host", ["ca1", None])
 def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, host):
     fleet = NewFleet(tmp_path, "web1", "ca1")
     root = fleet.declare("ca1", "root", "ca", "self_signed")
     leaf = fleet.declare("web1", "www", "tls_server", build_issuer(root, host))
+    second = fleet.declare("web1", "api", "tls_server", build_issuer(root, host))
+    independent = fleet.declare("web1", "own", "tls_server", "self_signed")
 
+    predicted = fleet.provision(limit="web1", check_mode=True)
+    assert not list(tmp_path.rglob("*.key"))
     refused = fleet.provision(limit="web1")
-    assert not refused.succeeded
-    assert refused.message.count("its item is on ca1, which is not in this run. Run provision for ca1 first") == 1
+    for outcome in (predicted, refused):
+        assert not outcome.succeeded
+        assert outcome.message.count("its item is on ca1, which is not in this run. Run provision for ca1 first") == 1
+        assert f"{second['key']}, {leaf['key']}" in outcome.message and independent["key"] not in outcome.message
+    assert f"{leaf['key']}: would be created, would be given a CSR, NOT certified" in predicted.output
+    assert Path(independent["certificate"]).exists()
     if host is None:
         assert refused.failures[0]["error_class"] == "FileMissing"
         assert not Path(leaf["key"]).exists()
-        assert "which is not in this run" in fleet.provision(limit="web1", check_mode=True).message
+    else:
+        assert predicted.message == refused.message
 
     assert fleet.provision(limit="ca1").succeeded
+    assert fleet.provision(limit="web1", check_mode=True).succeeded
     assert fleet.provision(limit="web1").succeeded
     assert verifies(leaf, root)
 
