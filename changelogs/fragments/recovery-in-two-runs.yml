@@ -4,5 +4,5 @@ minor_changes:
   - recover - ``keyops_request_id`` is optional if the host has one open recovery request.
   - recovery_request, key_recovery, data_recovery - the options ``letters`` and ``letters_dir``.
 bugfixes:
-  - recover, restore_host - with a SQLite vault, the status and the audit no longer report a recovered key as not seen.
+  - recover, restore_host - the status and the audit no longer report a recovered key as not seen.
   - status - a key that only lacks its certificate is shown as present (``uncertified`` in JSON).

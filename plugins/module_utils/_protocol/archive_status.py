@@ -138,6 +138,8 @@ class InstalledRow(TypedDict):
     unverified: bool
     #: The state is ``unknown`` only for lack of a certificate: the key itself was seen.
     uncertified: bool
+    #: The state is ``unknown``, but the event log shows that the key was recovered since it was missing.
+    recovered: bool
 
 
 class CaRow(TypedDict):
@@ -161,6 +163,7 @@ class CertificateSummary(TypedDict):
     unusable: list[InstalledRow]
     unknown: list[InstalledRow]
     uncertified: list[InstalledRow]
+    recovered: list[InstalledRow]
     unverified: list[InstalledRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]

@@ -11,7 +11,7 @@ warning, and the next run makes up for it.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -70,6 +71,9 @@ class ObservedKey:
         ahead: The value of ``keyops_rotate_ahead``.
         is_pending: Its services have not been observed with this certificate.
         is_present: The last run found the key itself. This is recorded only while it has no certificate.
+        missing_after: The number of the last event when a run last found the key missing, or 0. The status takes a
+            later recovery as a sighting. Only vault servers need it, because a recovery cannot write these notes there.
+        is_missed_now: This run has not found the key. It is not stored.
     """
 
     certificate: Certificate | None = None
@@ -77,6 +81,13 @@ class ObservedKey:
     has_services: bool = False
     is_pending: bool = False
     is_present: bool = False
+    missing_after: int = 0
+    is_missed_now: bool = field(default=False, compare=False)
+
+    def set_present(self, is_present: bool) -> None:
+        """Take over whether this run has found the key itself."""
+        self.is_present = is_present
+        self.is_missed_now = not is_present
 
     def set_certificate(self, certificate: Certificate | None) -> None:
         """Take over what a certificate file has. If that lacks the chain, keep what is known from another file."""
@@ -87,7 +98,14 @@ class ObservedKey:
 
 #: By key reference.
 ObservedKeys = dict[str, ObservedKey]
-_KEY_FIELDS = {"certificate": dict, "ahead": str, "has_services": bool, "is_pending": bool, "is_present": bool}
+_KEY_FIELDS = {
+    "certificate": dict,
+    "ahead": str,
+    "has_services": bool,
+    "is_pending": bool,
+    "is_present": bool,
+    "missing_after": int,
+}
 _CERTIFICATE_FIELDS = get_type_hints(Certificate)
 
 
@@ -153,6 +171,7 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
         if keys and not table.since:  # a first run for some keys must not hide that the others are unknown
             keys = {key: ObservedKey() for key in managed_keys.find_undeclared(vault, host, keys)}
             change(keys)
+        _date_missing_keys(vault, keys)
         return {key: _dump(observed) for key, observed in keys.items()}
 
     try:
@@ -164,6 +183,16 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
     except VaultError as error:
         return [_explain_failure(host, error)]
     return []
+
+
+def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
+    """Set ``missing_after``. Every run renews it, because the key may have been recovered and lost again."""
+    missed = [observed for observed in keys.values() if observed.is_missed_now]
+    if not missed:
+        return
+    number = 0 if vault.address.startswith("sqlite ") else event_log.read_head(vault).number
+    for observed in missed:
+        observed.missing_after = number
 
 
 def _explain_failure(host: str, error: VaultError) -> str:
@@ -219,6 +248,9 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
     members["certificate"] = members["certificate"] or {}
     if observed.certificate or not observed.is_present:
         del members["is_present"]  # earlier releases would not read the certificate of such an entry
+    if observed.certificate or observed.is_present or not observed.missing_after:
+        del members["missing_after"]
+    del members["is_missed_now"]
     return members
 
 
@@ -233,14 +265,12 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
-    members = {"is_present": False, **stored}  # that member is optional
+    members = {"is_present": False, "missing_after": 0, **stored}  # these members are optional
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
-    return ObservedKey(
-        certificate, members["ahead"], members["has_services"], members["is_pending"], members["is_present"]
-    )
+    return ObservedKey(**{**members, "certificate": certificate})
 
 
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:

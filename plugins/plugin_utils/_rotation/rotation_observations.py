@@ -71,14 +71,14 @@ def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> No
         return
     if state.progress.of(key).error:
         if key.startswith("/"):  # a URI that the host has refused may contain a PIN
-            keys.setdefault(key, ObservedKey()).is_present = False
+            keys.setdefault(key, ObservedKey()).set_present(False)
     elif key in keys and keys[key].certificate is None:
         del keys[key]
 
 
 def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> None:
     observed.certificate = _read_certificate(state.inspections.rows[key])
-    observed.is_present = bool(state.inspections.rows[key]["key_id"])
+    observed.set_present(bool(state.inspections.rows[key]["key_id"]))
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
 

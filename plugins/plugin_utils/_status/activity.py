@@ -176,19 +176,25 @@ def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
     return False
 
 
+def find_subject(event: Event) -> str | None:
+    """Return the ID of the recovery request or decision that an event names."""
+    match = _SUBJECT_PATTERN.search(event.detail)
+    return match[1] if match else None
+
+
 def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]:
     """Return when each recovery request or approved decision was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}
     for event in events:
         if event.action not in ACTIONS or event.outcome != "success":
             continue
-        subject = _SUBJECT_PATTERN.search(event.detail)
+        subject = find_subject(event)
         if not subject:
             continue
 
         for key_id, detail in event.keys:
             if detail != "asked for":
-                completion_times = completed.setdefault(subject[1], {})
+                completion_times = completed.setdefault(subject, {})
                 completion_times.setdefault(key_id, event.time)
     return completed
 

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     InstalledRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     due_dates,
     engine_dates,
@@ -36,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
     KeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import recovered_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The states of certificates, grouped as the summary lists them.
@@ -57,11 +59,12 @@ class CertificateReport:
     summary: CertificateSummary
 
 
-def read_report(vault: Vault, hosts: Collection[str]) -> CertificateReport:
-    """Evaluate what the vault has about the certificates of these hosts."""
+def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = ()) -> CertificateReport:
+    """Evaluate what the vault has about the certificates of these hosts. ``events`` has the log's recoveries."""
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
     standing = _Standing(vault, keys_by_host)
+    recovered = recovered_keys.find(vault, keys_by_host, events)
     rows = []
     in_use = []
     unrecorded = []
@@ -70,7 +73,7 @@ def read_report(vault: Vault, hosts: Collection[str]) -> CertificateReport:
             unrecorded.append(host)
         for key, observed in sorted(keys.items()):
             state = standing.find_state(host, observed.certificate) or _evaluate_dates(observed, now)
-            rows.append(_describe(host, key, observed, state))
+            rows.append(_describe(host, key, observed, state, (host, key) in recovered))
             if observed.certificate and state != WITHDRAWN:
                 in_use.append(observed.certificate)
 
@@ -134,7 +137,7 @@ def _evaluate_dates(observed: ObservedKey, now: datetime.datetime) -> str:
     return "due" if reasons else "valid"
 
 
-def _describe(host: str, key: str, observed: ObservedKey, state: str) -> InstalledRow:
+def _describe(host: str, key: str, observed: ObservedKey, state: str, is_recovered: bool) -> InstalledRow:
     row = InstalledRow(
         host=host,
         key=key,
@@ -144,6 +147,7 @@ def _describe(host: str, key: str, observed: ObservedKey, state: str) -> Install
         state=state,
         unverified=False,
         uncertified=state == UNKNOWN and observed.is_present,
+        recovered=state == UNKNOWN and is_recovered,
     )
     if observed.certificate:
         row["key_id"] = observed.certificate.key_id
@@ -214,18 +218,21 @@ def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[
 
     unverified = [row for row in rows if row["unverified"]]
     uncertified = [row for row in rows if row["uncertified"]]
-    unseen = [row for row in rows if row["state"] == UNKNOWN and not row["uncertified"]]
+    recovered = [row for row in rows if row["recovered"]]
+    unseen = [row for row in rows if row["state"] == UNKNOWN and not row["uncertified"] and not row["recovered"]]
     found = Counter(row["state"] for row in rows)
     counts = {state: found[state] for state in STATES}
     counts["unverified"] = len(unverified)
     counts["uncertified"] = len(uncertified)
+    counts["recovered"] = len(recovered)
     return CertificateSummary(
         counts=counts,
         next_to_expire=select(IN_TIME),
         overdue=select(OVERDUE),
         unusable=select(UNUSABLE),
-        unknown=[*unseen, *uncertified][:_MAX_EXAMPLES],
+        unknown=[*unseen, *uncertified, *recovered][:_MAX_EXAMPLES],
         uncertified=uncertified[:_MAX_EXAMPLES],
+        recovered=recovered[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
         cas=cas,
         unrecorded_hosts=unrecorded,

@@ -126,7 +126,7 @@ def _describe_volumes(summary: VolumeSummary | None) -> _RawSections:
 def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     """Return the sections about certificates, their services and their CAs."""
     counts = _count_certificates(summary)
-    unseen = [row for row in summary["unknown"] if not row["uncertified"]]
+    unseen = [row for row in summary["unknown"] if not row["uncertified"] and not row["recovered"]]
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -140,15 +140,16 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
         "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
         "No certificate": format_rows(summary["uncertified"], ["uncertified"], "the key is present"),
+        "Recovered": format_rows(summary["recovered"], ["recovered"], "the key is present"),
         "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
         "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
     }
 
 
 def _count_certificates(summary: CertificateSummary) -> dict[str, int]:
-    """Return the counts for the screen, on which a key that only lacks its certificate is not unknown."""
+    """Return the counts for the screen, on which a key that is present is not unknown."""
     counts = summary["counts"]
-    return {**counts, "unknown": counts["unknown"] - counts["uncertified"]}
+    return {**counts, "unknown": counts["unknown"] - counts["uncertified"] - counts["recovered"]}
 
 
 def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
@@ -156,6 +157,8 @@ def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
     parts = [f"{counts[state]} {state}" for state in certificate_states.STATES if counts[state]]
     if counts["uncertified"]:
         parts.append(f"{counts['uncertified']} not installed")
+    if counts["recovered"]:
+        parts.append(f"{counts['recovered']} not inspected since the key's recovery")
     if not parts:
         return []
 

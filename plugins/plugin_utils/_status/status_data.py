@@ -89,7 +89,7 @@ def read_status(
         "vault": vault.address,
         "stale": _explain_stale_vault(vault),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
-        "certificates": certificates or certificate_states.read_report(vault, hosts).summary,
+        "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
         "unfinished_departures": departures.list_unfinished(vault),
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),

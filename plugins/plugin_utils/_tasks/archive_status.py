@@ -60,7 +60,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         matches = _find_keys(task, survey, find) if find else []
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
-        certificates = certificate_states.read_report(task.vault, hosts)
+        certificates = certificate_states.read_report(task.vault, hosts, events)
         volumes = volume_states.read_rows(task.vault, survey, hosts)
         disks = volume_states.summarize(volumes)
         status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary, disks)

@@ -18,7 +18,7 @@ from simulation.clock import RealClock
 from vaults.openbao_cluster import Cluster, wait
 from vaults.openbao_duties import Server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.full
@@ -136,3 +136,42 @@ def test_reads_see_all_writes_before_and_after_a_step_down(cluster: Cluster) -> 
             path = f"events/{number}"
             vault.create({path: b"new"})
             assert vault.read([path]) == {path: b"new"} and vault.list("events/")[-1] == path
+
+
+def test_a_recovered_key_is_present_until_a_run_misses_it(scene: story.Scene, vaults: dict[str, dict]) -> None:
+    host = scene.machine("post1")
+    host.hosts = ["post1"]
+    key = host.folder / "mail.key"
+    ca = pki.Authority(scene.folder / "post-ca", RealClock())
+    issuer = {"authority": {"key": str(ca.key_path), "certificate": str(ca.certificate_path)}}
+    request = {"path": f"{host.folder}/mail.csr", "subject": "CN=mail"}
+    item = {"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
+    groups = {"recovery_groups": scene.groups()}
+    options = {"keys": [item], "issuer": issuer, "vault": vaults["archiver"], "key_owner": "post1", **groups}
+    host.run("provisioned_keys", **options)
+    lost_id = key_id(key)
+
+    def show_status() -> str:
+        lines = host.run("archive_status", vault=vaults["auditor"], **groups)["lines"]
+        return " ".join(" ".join(lines).split())
+
+    for module in ("provisioned_keys", "rotated_keys"):
+        key.unlink()
+        with pytest.raises(KeyopsError, match="lost"):
+            host.run(module, **options)
+        assert "mail.key: the key or its certificate was not seen" in show_status()
+
+        wanted = [{"key_id": lost_id, "key": str(key)}]
+        request_id = scene.ask(host, [], keys=wanted, vault=vaults["restorer"])
+        for agent in scene.agents[:2]:
+            agent.approve(scene.vault_path, request_id, "post1", vault=vaults[agent.name])
+        scene.recover(host, request_id, lost_id, vault=vaults["restorer"])
+        screen = show_status()
+        assert "mail.key: the key is present" in screen and "was not seen" not in screen
+
+    audit_options = {"gathered": {}, "expiring_within": "1d", "weak_keys": "off", **groups}
+    audit = host.run("fleet_audit", vault=vaults["auditor"], **audit_options)["audit"]
+    assert audit["status"]["certificates"]["counts"]["recovered"] == 1
+
+    host.run("provisioned_keys", **options)
+    assert "1 valid" in show_status()
