@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess, KeyItem, PossessionOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 
@@ -75,14 +75,24 @@ def read_possession_statement(item: KeyItem, key: ProvingKey, stores: Stores) ->
     options = item.get("possession")
     if options is None:
         return None
-    if not _algorithms.cannot_sign(key.facts.algorithm):
+    check_possession(options, key.facts.algorithm)
+    return load_statement(options, stores[KeyLocation.parse(options["key"]).kind])
+
+
+def check_possession(options: PossessionOption, algorithm: str | None) -> None:
+    """Raise OptionError if the option ``possession`` is invalid for a key. None stands for an unknown algorithm."""
+    if algorithm and not _algorithms.cannot_sign(algorithm):
         raise OptionError("possession: this key can sign its own CSR; omit the option")
+    if not os.path.isabs(options["certificate"]):
+        raise OptionError("possession.certificate: is not an absolute path")
+
+
+def load_statement(options: PossessionOption, store: ProvingStore) -> Statement:
+    """Load and validate the signing key and the certificate that the option ``possession`` names."""
     # Not at the top: other keys do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import possession_statement
 
-    signer = stores[KeyLocation.parse(options["key"]).kind].load_possession_signer(options)
-    if not os.path.isabs(options["certificate"]):
-        raise OptionError("possession.certificate: is not an absolute path")
+    signer = store.load_possession_signer(options)
     try:
         certificate = safe_files.read_file(options["certificate"], _MAX_CERTIFICATE_SIZE)
         return possession_statement.read_statement(signer, certificate)

@@ -81,10 +81,10 @@ class NewKeyCheck(TypedDict):
 
 
 class HeldKey(TypedDict):
-    """A missing key that was not generated."""
+    """A key that was not generated or replaced."""
 
     key: str
-    #: Why its CSR or certificate could not be written; None if the controller asked to hold it.
+    #: Why it could not get its CSR or certificate; None if only the controller asked to hold it.
     error: ErrorRow | None
     #: Whether an earlier key has left its certificate, so that the new one is not the item's first.
     has_certificate: bool

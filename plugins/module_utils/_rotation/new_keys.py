@@ -7,42 +7,55 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories, own_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import HeldKey, NewKeyCheck
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
+    HeldKey,
+    NewKeyCheck,
+    Options,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
 
-def find_held(checks: Sequence[NewKeyCheck], state_dir: str) -> list[HeldKey]:
-    """Return the missing keys that must not be generated yet. A lost key is not among them: private_key reports it."""
-    held = [_build_row(check, None) for check in checks if check["hold_replacement"]]
-    missing = [check for check in checks if _is_missing(check) and not check["hold_replacement"]]
-    if not missing:
+def find_held(checks: Sequence[NewKeyCheck], params: Options) -> list[HeldKey]:
+    """Return the keys that must not be generated yet. A lost key is not among them: private_key reports it."""
+    held = [_build_row(check, ()) for check in checks if check["hold_replacement"]]
+    keys = {item["key"]: item for item in params["generate"]}  # only some, if the controller has refused one
+    replaced = {key for key, item in keys.items() if item["regenerate"] == "always"}
+    remaining = [check for check in checks if not check["hold_replacement"]]
+    missing = {check["key"] for check in remaining if _is_missing(check)}
+    new = [check for check in remaining if check["key"] in missing or check["key"] in replaced]
+    if not new:
         return held
 
-    lost = _receipts.read_expected_keys(state_dir, [check["key"] for check in checks])
-    created: set[str] = set()
-    for check in missing:
-        created.update(new_directories.list_missing(check["key"], check["request"]))
-    for check in missing:
-        if check["key"] in lost:
+    state_dir = _receipts.choose_state_dir(params["state_dir"])
+    lost = missing.intersection(_receipts.read_expected_keys(state_dir, [check["key"] for check in checks]))
+    csrs = {item["key"]: item for item in params["request"]}
+    created = _list_new_directories(params)
+    conflicts = _find_shared_files(params)
+    for check in new:
+        key = check["key"]
+        if key in lost:
             continue
-        problem: ErrorRow | None = None
-        try:
-            _check_targets(check, created)
-        except FileError as error:
-            problem = {"class": type(error).__name__, "message": str(error)}
-        if problem or check["hold"]:
-            held.append(_build_row(check, problem))
+        errors = conflicts.get(key, []) + _run_checks(_list_checks(check, keys.get(key), csrs.get(key), created))
+        if errors or (check["hold"] and key in missing):
+            held.append(_build_row(check, errors))
     return held
 
 
-def _build_row(check: NewKeyCheck, problem: ErrorRow | None) -> HeldKey:
+def _build_row(check: NewKeyCheck, errors: Sequence[KeyopsError]) -> HeldKey:
+    problem: ErrorRow | None = None
+    if errors:
+        problem = {"class": type(errors[0]).__name__, "message": "; ".join(dict.fromkeys(map(str, errors)))}
     return HeldKey(key=check["key"], error=problem, has_certificate=os.path.exists(check["certificate"]))
 
 
@@ -51,11 +64,57 @@ def _is_missing(check: NewKeyCheck) -> bool:
     return not os.path.lexists(new_directories.get_first_file(check["key"], check["request"]))
 
 
-def _check_targets(check: NewKeyCheck, created: set[str]) -> None:
-    """Raise FileError if the key's CSR or certificate could not be written. Their modules refuse relative paths."""
-    for path in (check["request"], check["certificate"]):
-        if os.path.isabs(path):
-            safe_files.check_target(os.path.normpath(path), created=created)
+def _list_new_directories(params: Options) -> set[str]:
+    """Return the directories that are created for the keys. One key's files may be in another key's directory."""
+    csr_paths = {item["key"]: item["path"] for item in params["request"]}
+    present = [item["key"] for item in params["generate"] if item["state"] == "present"]
+    created: set[str] = set()
+    for key in {*present, *csr_paths}:
+        created.update(new_directories.list_missing(key, csr_paths.get(key, "")))
+    return created
+
+
+def _find_shared_files(params: Options) -> dict[str, list[KeyopsError]]:
+    """Return, by key reference, an error for each CSR or certificate that has no file of its own.
+
+    Files that are only read, such as a certificate without an issuer, may be shared.
+    """
+    claims = [own_files.Claim(item["key"], "path", item["path"]) for item in params["request"]]
+    claims += [own_files.Claim(item["key"] or "", "certificate", item["certificate"]) for item in params["certify"]]
+    distinct = list(dict.fromkeys(claims))  # private_key has its own error for an item that is declared twice
+    files = [KeyLocation.parse(item["key"]).file for item in params["generate"] if item["state"] == "present"]
+
+    errors: dict[str, list[KeyopsError]] = defaultdict(list)
+    for claim, error in own_files.find_conflicts(distinct, filter(None, files)):
+        errors[claim.key].append(error)
+    return errors
+
+
+def _list_checks(
+    check: NewKeyCheck, key: private_key.KeyItem | None, item: csr.KeyItem | None, created: set[str]
+) -> Iterator[Callable[[], None]]:
+    """Yield the checks that csr and key_certificate make later. Those modules refuse relative paths."""
+    owner, group = (item["owner"], item["group"]) if item else (None, None)
+    if os.path.isabs(check["request"]):
+        yield partial(safe_files.check_target, os.path.normpath(check["request"]), owner, group, created)
+    if os.path.isabs(check["certificate"]):
+        yield partial(safe_files.check_target, os.path.normpath(check["certificate"]), created=created)
+    if key and item and item["possession"]:
+        # Not at the top: most keys sign their own CSRs.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import planned_csrs
+
+        yield partial(planned_csrs.check_possession, item, item["possession"], key)
+
+
+def _run_checks(checks: Iterator[Callable[[], None]]) -> list[KeyopsError]:
+    """Run all checks, and return the errors of those that fail."""
+    errors = []
+    for check in checks:
+        try:
+            check()
+        except KeyopsError as error:
+            errors.append(error)
+    return errors
 
 
 def create_directories(paths: Sequence[str]) -> None:

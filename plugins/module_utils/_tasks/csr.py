@@ -24,7 +24,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories, own_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -170,19 +170,9 @@ def _apply_plans(
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every CSR has an absolute path of its own that is not a key file."""
-    conflicts = {}
-    for item in items:
-        if KeyLocation.parse(item["key"]).file is not None:
-            key_path = reference.parse_path(item["key"]).path
-            conflicts[os.path.realpath(key_path)] = "is a key file"
-
-    for item in items:
-        if not os.path.isabs(item["path"]):
-            raise OptionError(f"path: {item['path']!r} is not an absolute path")
-        real_path = os.path.realpath(item["path"])
-        if real_path in conflicts:
-            raise OptionError(f"path: {item['path']} {conflicts[real_path]}; give each CSR a file of its own")
-        conflicts[real_path] = "is named twice"
+    in_files = [item for item in items if KeyLocation.parse(item["key"]).file is not None]
+    key_files = [reference.parse_path(item["key"]).path for item in in_files]
+    own_files.check([own_files.Claim(item["key"], "path", item["path"]) for item in items], key_files)
 
 
 def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores: keys.Stores) -> _CsrPlan:

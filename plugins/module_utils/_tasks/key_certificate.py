@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
     certificate_files,
     installed_certificates,
     new_directories,
+    own_files,
     refused_certificates,
     uninstalled_certificates,
 )
@@ -210,17 +211,13 @@ def _update_challenges(task: HostTask[protocol.Options]) -> None:
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError unless every CSR and certificate has an absolute path of its own."""
-    taken: set[str] = set()
+    claims = []
     for item in items:
         if item["rotation_dir"] and not os.path.isabs(item["rotation_dir"]):
             raise OptionError(f"rotation_dir: {item['rotation_dir']!r} is not an absolute path")
-        for option, path in (("path", item["path"]), ("certificate", item["certificate"])):
-            if not os.path.isabs(path):
-                raise OptionError(f"{option}: {path!r} is not an absolute path")
-            real_path = os.path.realpath(path)
-            if real_path in taken:
-                raise OptionError(f"{option}: {path} is named twice; give each file a path of its own")
-            taken.add(real_path)
+        claims.append(own_files.Claim(item["key"] or "", "path", item["path"]))
+        claims.append(own_files.Claim(item["key"] or "", "certificate", item["certificate"]))
+    own_files.check(claims)
 
 
 def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:

@@ -13,7 +13,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
@@ -60,7 +59,7 @@ def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
     """Run the batch of steps that the controller has sent, until one fails, and return their replies."""
     request = task.read_relay(BATCH)
     batch_reply = BatchReply(replies=[], volumes=inspect_disks(task.params["disks"]))
-    held = new_keys.find_held(request.get("new_keys", []), _receipts.choose_state_dir(task.params["state_dir"]))
+    held = new_keys.find_held(request.get("new_keys", []), task.params)
     if held:
         batch_reply["held"] = held
         return FlowResult(False, [], relay=batch_reply)

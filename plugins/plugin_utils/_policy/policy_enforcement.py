@@ -261,6 +261,20 @@ def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr
     return refuse_violations(violations)
 
 
+def find_csr_refusals(
+    option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]
+) -> dict[str, ErrorRow]:
+    """Return, by key reference, the error that ``check_csrs`` would raise for that key alone."""
+    policy = policy_loading.load_policy(option)
+    refusals: dict[str, ErrorRow] = {}
+    for item, item_facts in zip(items, facts):
+        try:
+            refuse_violations((item["key"], violation) for violation in _evaluate_csr(policy, item, item_facts))
+        except PolicyRefused as error:
+            refusals[item["key"]] = {"class": type(error).__name__, "message": str(error)}
+    return refusals
+
+
 def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Row) -> list[Violation]:
     """Return the policy violations of one CSR: in its algorithm, in its usage extensions, or by skipping archiving.
 

@@ -5,8 +5,8 @@
 """Decide which missing keys provisioning may generate as they are declared, before it spends anything on them.
 
 - A key whose item has a mistake (item_mistakes.py) is neither generated nor replaced.
-- A key whose issuer is unusable, or whose CSR or certificate could not be written, is not generated. Neither is
-  one whose first certificate the policy would refuse because of the CA's key.
+- A key whose issuer is unusable, or whose CSR or certificate could not be signed or written, is not generated.
+  Neither is one whose first certificate the policy would refuse because of the CA's key.
 - A combined file with ``rotation_dir`` is *staged*: key and certificate are written below that directory, and the file
   is moved to its path once it is complete. A service that loads a whole directory never finds a key alone.
 
@@ -151,20 +151,26 @@ def find_staged_paths(candidates: Sequence[KeyItem], archived: Collection[str]) 
 
 
 def build_checks(
-    items: ItemsByModule, candidates: Sequence[KeyItem], to_hold: Collection[str], mistaken: Collection[str]
+    items: ItemsByModule,
+    candidates: Sequence[KeyItem],
+    to_hold: Collection[str],
+    mistaken: Collection[str],
+    expected: Collection[str],
 ) -> list[NewKeyCheck]:
     """Return what the host must check for each key that is missing.
 
     Args:
         to_hold: The candidates for which the controller has another plan.
         mistaken: The keys whose items have mistakes.
+        expected: The locations at which a missing key is lost, and is not replaced.
     """
     certified = {item["key"]: item for item in candidates}
     requests = {item["key"]: item["path"] for item in items["csr"]}
     checks = []
     for item in items["private_key"]:
         key = item["key"]
-        if item["state"] != "present" or not (key in certified or key in mistaken):
+        needs_csr = key in requests and key not in expected
+        if item["state"] != "present" or not (needs_csr or key in certified or key in mistaken):
             continue
         may_replace = item["regenerate"] not in ("never", "fail") or item["lost"] == "replace"
         check = NewKeyCheck(

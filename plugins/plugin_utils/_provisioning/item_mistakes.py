@@ -4,7 +4,8 @@
 
 """Find the mistakes in a key's CSR and service options that need neither the key nor the host.
 
-Each check is one that csr, key_certificate or key_services makes later, so nothing that they accept is refused here.
+Each check is one that a module makes later, so nothing that the modules accept is refused here. The checks that need
+the host are in module_utils/_rotation/new_keys.py.
 """
 
 from __future__ import annotations
@@ -12,11 +13,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import verify_option
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import own_files, verify_option
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_services, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -25,12 +27,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 _Check = Callable[[], object]
 
 
-def find(items: ItemsByModule) -> dict[str, ErrorRow]:
+def find(items: ItemsByModule, policy: object) -> dict[str, ErrorRow]:
     """Return, by key reference, one error that names all mistakes in the key's items."""
     usages = {item["key"]: item["usage"] for item in items.get("private_key", ())}
+    algorithms = {item["key"]: item["algorithm"] for item in items.get("private_key", ())}
     messages: dict[str, list[str]] = defaultdict(list)
+    predictions: list[csr.KeyItem | csr.Row] = []
     for item in items.get("csr", ()):
-        messages[item["key"]] += _list_csr_mistakes(item, item["usage"] or usages.get(item["key"]))
+        usage = item["usage"] or usages.get(item["key"])
+        mistakes = _list_csr_mistakes(item, usage)
+        messages[item["key"]] += mistakes
+        if policy is not None:
+            predictions.append(item if mistakes else _predict_csr(item, usage, algorithms.get(item["key"])))
+    for item in items.get("private_key", ()):
+        # Usually these are the options of the item's CSR again.
+        if item["request"] is not None and not messages[item["key"]]:
+            messages[item["key"]] += _run_checks(partial(_check_stored_csr, item))
     for item in items.get("key_certificate", ()):
         messages[item["key"]] += _run_checks(partial(_check_absolute, "certificate", item["certificate"]))
     for item in items.get("key_services", ()):
@@ -40,13 +52,21 @@ def find(items: ItemsByModule) -> dict[str, ErrorRow]:
     for key, texts in messages.items():
         if texts:
             errors[key] = {"class": OptionError.__name__, "message": "; ".join(texts)}
-    return errors
+    if not predictions:
+        return errors
+
+    # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+    return merge(errors, policy_enforcement.find_csr_refusals(policy, items["csr"], predictions))
 
 
 def merge(mistakes: Mapping[str, ErrorRow], others: Mapping[str, ErrorRow]) -> dict[str, ErrorRow]:
     """Return the errors of both mappings. A key that is in both gets both messages, and the class of its mistakes."""
     merged = {**others, **mistakes}
     for key in mistakes.keys() & others.keys():
+        if others[key]["message"] in mistakes[key]["message"]:
+            continue
         merged[key] = {
             "class": mistakes[key]["class"],
             "message": f"{mistakes[key]['message']}; {others[key]['message']}",
@@ -92,11 +112,37 @@ def _may_use_stored_csr(item: csr.KeyItem, usage: str) -> bool:
     return not has_names and usage in NONSIGNING and KeyLocation.parse(item["key"]).capabilities.enforces_key_attributes
 
 
+def _predict_csr(item: csr.KeyItem, usage: str | None, algorithm: str | None) -> csr.KeyItem | csr.Row:
+    """Return what the policy can judge of a valid item's CSR. private_key has the algorithm judged."""
+    if not usage or _may_use_stored_csr(item, usage):
+        return item
+    # Not at the top: loading X.509 support takes about 50 ms.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+
+    content = csr_profiles.build_desired_content(item, usage, "", algorithm or "")
+    row = {**content.describe(), "usage": usage, "algorithm": None}
+    if usage == "key_transport" and not algorithm:
+        row["key_usage"] = None  # the key may exist, and the bits of ML-KEM differ from those of RSA
+    return cast(csr.Row, row)
+
+
+def _check_stored_csr(item: private_key.KeyItem) -> None:
+    """Raise OptionError if a token could not sign the CSR that it is to sign while it generates the key."""
+    usage = item["usage"]
+    is_stored = KeyLocation.parse(item["key"]).capabilities.enforces_key_attributes
+    if item["request"] is None or item["state"] != "present" or not usage or not is_stored:
+        return
+    # Not at the top: key files need no token code.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import stored_csrs
+
+    stored_csrs.check_csr_options(item["request"], usage, item["algorithm"] or DEFAULT_BY_USAGE[usage])
+
+
 def _check_csr_file(item: csr.KeyItem) -> None:
     """Raise OptionError if the path or the mode of a CSR is invalid."""
     _check_absolute("path", item["path"])
     if item["path"] == item["key"]:
-        raise OptionError(f"path: {item['path']} is a key file; give each CSR a file of its own")
+        raise own_files.explain_key_file("path", item["path"])
     if item["mode"] is not None:
         # Not at the top: few CSRs have a mode, and the flow loads the stores.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.csr import parse_mode

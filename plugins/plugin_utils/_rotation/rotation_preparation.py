@@ -117,7 +117,7 @@ def check_before_spending(
     stopped = {owners[successor] for successor in errors}
     for key, key_lists in lists.items():
         if key not in ready and key not in stopped:
-            mistakes = item_mistakes.find(key_lists)
+            mistakes = item_mistakes.find(key_lists, state.policy)
             state.fail_all(mistakes, dict.fromkeys(mistakes, key))
 
     _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)

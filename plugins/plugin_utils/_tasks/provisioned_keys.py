@@ -211,7 +211,7 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     """Run the steps for all keys that may proceed; also return the keys that remain staged."""
     items = list_items_by_module(task.params)
     host = start_pass(task, items)
-    mistakes = item_mistakes.find(items)
+    mistakes = item_mistakes.find(items, task.policy)
     if task.check_mode:  # key_certificate finds the issuers' mistakes
         outcome = run_steps(task, host, _MISTAKES)
         _check_new_keys(task, outcome, mistakes)
@@ -229,15 +229,18 @@ def _provision(task: _Task) -> tuple[HostPass, PassResult, list[str]]:
     refusals = first_certificates.find_policy_refusals(ordinary, task.policy, task.playbook_dir)
     to_hold = {*issuer_errors, *refusals, *staged_paths}
     replaceable = {item["key"] for item in items["private_key"] if item["lost"] == "replace"}
-    mistaken = mistakes.keys() - (set(expected.in_task) - replaceable)  # a lost key is reported as lost
-    host.next_request["new_keys"] = first_certificates.build_checks(items, candidates, to_hold, mistaken)
+    irreplaceable = set(expected.in_task) - replaceable  # a lost key is reported as lost
+    mistaken = mistakes.keys() - irreplaceable
+    host.next_request["new_keys"] = first_certificates.build_checks(items, candidates, to_hold, mistaken, irreplaceable)
     try:
         return host, run_steps(task, host, _MISTAKES), []
     except KeysHeld as interruption:
         for row in interruption.held:
             if row["key"] in refusals and not row["has_certificate"]:
                 issuer_errors.setdefault(row["key"], refusals[row["key"]])
-        return _provision_around(task, interruption.held, item_mistakes.merge(mistakes, issuer_errors), staged_paths)
+        host_errors = {row["key"]: row["error"] for row in interruption.held if row["error"]}
+        errors = item_mistakes.merge(mistakes, item_mistakes.merge(host_errors, issuer_errors))
+        return _provision_around(task, interruption.held, errors, staged_paths)
 
 
 def _check_new_keys(task: _Task, outcome: PassResult, mistakes: Mapping[str, ErrorRow]) -> None:
@@ -266,14 +269,14 @@ def _find_outdated_staged_keys(task: _Task, new_keys: Collection[str]) -> dict[s
 
 
 def _provision_around(
-    task: _Task, held: Sequence[HeldKey], issuer_errors: Mapping[str, ErrorRow], staged_paths: Mapping[str, str]
+    task: _Task, held: Sequence[HeldKey], obstacles: Mapping[str, ErrorRow], staged_paths: Mapping[str, str]
 ) -> tuple[HostPass, PassResult, list[str]]:
     """Run the steps without the held keys that cannot be certified, and with the others staged."""
     errors: dict[str, ErrorRow] = {}
     to_stage = {}
     for row in held:
         key = row["key"]
-        error = row["error"] or issuer_errors.get(key)
+        error = obstacles.get(key)
         if error:
             errors[key] = error
         elif key in staged_paths:

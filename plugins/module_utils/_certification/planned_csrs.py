@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check the option ``possession`` of a CSR whose key has yet to be generated, as csr does afterwards."""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.signing import FileKeys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+
+
+def check_possession(item: csr.KeyItem, options: csr.PossessionOption, key: private_key.KeyItem) -> None:
+    """Raise an error if the key in ``options`` could not sign the CSR.
+
+    A signing key on a token is not opened, because a wrong PIN would then be tried twice.
+    """
+    csr_keys.check_secrets(options)
+    csr_keys.check_possession(options, _predict_algorithm(key))
+    if KeyLocation.parse(options["key"]).file is None:
+        return
+    statement = csr_keys.load_statement(options, FileKeys())
+    if key["usage"]:
+        statement.adapt_content(csr_profiles.build_desired_content(item, key["usage"], "", ""))
+
+
+def _predict_algorithm(key: private_key.KeyItem) -> str | None:
+    """Return the key's algorithm, or None if the item names none and the key may exist."""
+    file = KeyLocation.parse(key["key"]).file
+    if key["algorithm"] or file is None or os.path.lexists(file):
+        return key["algorithm"]
+    return DEFAULT_BY_USAGE.get(key["usage"] or "")
