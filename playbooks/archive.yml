@@ -21,6 +21,9 @@
           ansible.builtin.include_role:
             name: keyops.lifecycle.archive
           when: query('ansible.builtin.varnames', '^keyops_keys$') | length > 0 or keyops_disks is defined
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

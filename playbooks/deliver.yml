@@ -22,6 +22,9 @@
           ansible.builtin.include_role:
             name: keyops.lifecycle.deliver
           when: keyops_exports is defined
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

@@ -12,13 +12,18 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Install the libraries
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.prepare
-
-    - name: Summarize
-      ansible.builtin.debug:
-        msg: >-
-          {{ ansible_play_hosts | length }} of {{ ansible_play_hosts_all | length }} host(s) {{ 'would be' if ansible_check_mode else 'are' }}
-          prepared. No key was changed.
-      run_once: true
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Install the libraries
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.prepare
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            __keyops_summarized: []
+            __keyops_summary_start:
+              - "{{ ansible_play_hosts | length }} of {{ ansible_play_hosts_all | length }} host(s) {{ 'would be' if ansible_check_mode else 'are' }} prepared."

@@ -37,6 +37,9 @@
           ansible.builtin.include_role:
             name: keyops.lifecycle.recovery
             tasks_from: recover.yml
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

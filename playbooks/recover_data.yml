@@ -15,10 +15,17 @@
 - name: Recover data
   hosts: "{{ keyops_host | default('localhost') }}"
   gather_facts: false
-  roles:
-    - role: keyops.lifecycle.data_recovery
-  post_tasks:
-    - name: Summarize
-      ansible.builtin.import_tasks: tasks/summary.yml
-      vars:
-        __keyops_summarized: [request, decrypt]
+  tasks:
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Request the keys or decrypt the data
+          ansible.builtin.import_role:
+            name: keyops.lifecycle.data_recovery
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            __keyops_summarized: [request, decrypt]

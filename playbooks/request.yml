@@ -35,15 +35,20 @@
         fail_msg: Set keyops_vault and keyops_reason (the reason that the agents will read).
         quiet: true
 
-    - name: Create the recovery request
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.recovery
-        tasks_from: request.yml
-
-    - name: Summarize
-      ansible.builtin.import_tasks: tasks/summary.yml
-      vars:
-        __keyops_summarized: [request]
+    - name: Run the role, and summarize even after a failure
+      block:
+        - name: Create the recovery request
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.recovery
+            tasks_from: request.yml
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
+      always:
+        - name: Summarize
+          ansible.builtin.import_tasks: tasks/summary.yml
+          vars:
+            __keyops_summarized: [request]
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -24,12 +24,12 @@
         fail_msg: Set keyops_vault, with a credential that may request and restore keys.
         quiet: true
 
-    - name: Install what the modules need
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.prepare
-
-    - name: Run the role, and summarize even after a failure
+    - name: Run the roles, and summarize even after a failure
       block:
+        - name: Install what the modules need
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.prepare
+
         - name: Request or restore the keys
           ansible.builtin.include_role:
             name: keyops.lifecycle.recovery
@@ -38,6 +38,9 @@
           ansible.builtin.fail:
             msg: "{{ __keyops_known.unknown_host }}"
           when: __keyops_known.unknown_host is not none
+      rescue:
+        - name: Keep the failure
+          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml

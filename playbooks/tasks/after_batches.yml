@@ -20,13 +20,13 @@
 
 - name: Fail the hosts that failed in their batch
   ansible.builtin.fail:
-    msg: "{{ __keyops_batch_failure }}"
-  when: __keyops_batch_failure | default(none) is not none and not __keyops_service_down | default(false)
+    msg: "{{ __keyops_host_failure }}"
+  when: __keyops_host_failure | default(none) is not none and not __keyops_service_down | default(false)
 
 # Later plays must not assume that the hosts that were not started have their keys.
 - name: End the run if a service did not come back
   ansible.builtin.fail:
-    msg: "{{ __keyops_batch_failure | default('A service did not come back. See the error above.', true) }}"
+    msg: "{{ __keyops_host_failure | default('A service did not come back. See the error above.', true) }}"
   any_errors_fatal: true
   when: __keyops_service_down | default(false)
 

@@ -53,9 +53,7 @@
         __keyops_batch_succeeded: true
   rescue:
     - name: Record the failure
-      ansible.builtin.set_fact:
-        __keyops_batch_failure: >-
-          {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
+      ansible.builtin.import_tasks: record_failure.yml
 
 # Ansible counts some failures although they were rescued, such as that of a task file that cannot be loaded.
 - name: Let the next batch start

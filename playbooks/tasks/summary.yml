@@ -6,7 +6,8 @@
 - name: Summarize by key
   ansible.builtin.debug:
     msg: >-
-      {{ (ansible_play_hosts_all
+      {{ __keyops_summary_start | default([]) +
+         (ansible_play_hosts_all
           if __keyops_in_lockstep | default(lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') is not search('free|host_pinned'))
           else [inventory_hostname])
          | keyops.lifecycle.run_summary(hostvars, __keyops_summarized, ansible_check_mode, explain=true) }}

@@ -28,6 +28,4 @@
       when: keyops_rotation.error_class is defined
   rescue:
     - name: Record the failure
-      ansible.builtin.set_fact:
-        __keyops_batch_failure: >-
-          {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
+      ansible.builtin.import_tasks: record_failure.yml

@@ -9,6 +9,9 @@
       ansible.builtin.import_tasks: run_{{ __keyops_role }}.yml
       vars:
         __keyops_in_batches: false
+  rescue:
+    - name: Keep the failure
+      ansible.builtin.import_tasks: keep_failure.yml
   always:
     - name: Summarize
       ansible.builtin.import_tasks: summary.yml

@@ -32,7 +32,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: Rows like the C(results) of M(keyops.lifecycle.vault_revocation).
+  description: Rows like the C(results) of M(keyops.lifecycle.vault_revocation), with C(crl) if a CRL file lists one.
   type: list
   elements: dict
 """

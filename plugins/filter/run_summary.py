@@ -121,7 +121,8 @@ def run_summary(
         if explain:
             outcomes += _read_other_failures(variables, steps)
             if not any(outcome.error for outcome in outcomes):
-                outcomes += _read_last_failure(variables, steps)
+                outcomes += _read_rotation_failure(variables, steps)
+            outcomes += _read_host_failure(variables, outcomes)
         for outcome in outcomes:
             key = outcome.row.get("key") or outcome.row.get("key_id") or ""
             keys.setdefault((host, key), []).append(outcome)
@@ -151,7 +152,7 @@ def _format_explained(keys: Mapping[tuple[str, str], list[_Outcome]], check_mode
         if own_errors:  # the explanation ends with the classes
             outcomes = [_remove_class(outcome) for outcome in outcomes]
         lines.append(_format_key_line(host, outcomes, check_mode))
-        lines += failure_lines.format_errors(own_errors)
+        lines += failure_lines.format_errors(own_errors, key)
     return lines
 
 
@@ -245,13 +246,20 @@ def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[_Out
         yield from _read_failure(variables, "__keyops_services")
 
 
-def _read_last_failure(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
-    """Yield the failure that ends a host's rotation or batch. It joins the keys' messages if those have any."""
+def _read_rotation_failure(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
+    """Yield the failure that ends a host's rotation. It joins the keys' messages if those have any."""
     rotation = variables.get("keyops_rotation", {})
     if "rotate" in steps and rotation.get("error_class"):
         yield _describe_failure(rotation)
-    elif variables.get("__keyops_batch_failure"):
-        yield _describe_failure({"msg": variables["__keyops_batch_failure"]})
+
+
+def _read_host_failure(variables: Mapping[str, Any], known: Sequence[_Outcome]) -> list[_Outcome]:
+    """Return the failure that playbooks/tasks/record_failure.yml has recorded, unless it repeats a known error."""
+    message = str(variables.get("__keyops_host_failure") or "")
+    known_messages = [outcome.error["message"] for outcome in known if outcome.error]
+    if not message or any(text and text in message for text in known_messages):
+        return []
+    return [_describe_failure({"msg": message})]
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:

@@ -54,6 +54,8 @@ class IssuedRow(_OptionalIssued):
 class _RecordedRevocation(TypedDict, total=False):
     #: Whether the CA has recorded the revocation. Present only if it withholds its CRL.
     recorded: bool
+    #: The path of the CRL that lists the certificate, on the CA's machine. Only merged rows have it.
+    crl: str
 
 
 class RevocationRow(_RecordedRevocation):

@@ -13,6 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -50,6 +51,7 @@ class RevocationStatus:
         to_confirm: The PEM certificates that the vault notes as revoked, to offer again to the user's own CAs, whose
             records may have been lost since.
         done: A line for each revoked certificate.
+        crls: The paths of the CRL files that list those certificates.
         by_hand: A line for each certificate that is in ``to_revoke``, or whose revocation a CA failed to confirm.
         unpublished: A line for each certificate whose revocation a CA has recorded, while it withholds its CRL.
         waiting: A line for each certificate that is not revoked until its key is replaced.
@@ -61,6 +63,7 @@ class RevocationStatus:
     to_revoke: list[str] = field(default_factory=list)
     to_confirm: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
+    crls: set[str] = field(default_factory=set)
     by_hand: list[str] = field(default_factory=list)
     unpublished: list[str] = field(default_factory=list)
     waiting: list[str] = field(default_factory=list)
@@ -71,6 +74,7 @@ class RevocationStatus:
         """Return the report's sections about revocations, each as a heading and its lines."""
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
+            ("CRLs to publish, each on its CA's machine", sorted(self.crls)),
             ("To be revoked by hand", self.by_hand),
             ("Recorded by the CA, but on no CRL yet", self.unpublished),
             ("Not revoked before its key is replaced", self.waiting),
@@ -157,6 +161,8 @@ def group_by_status(
             result.ca_key_ids.add(certificate.key_id)
 
         outcome = outcomes_by_digest.get(certificate.digest, {})
+        if outcome.get("crl"):
+            result.crls.add(escape_controls(str(outcome["crl"])))
         is_noted = certificate.digest in recorded
         is_revoked_by_issuer = outcome.get("state") == "revoked"
         if is_revoked_by_issuer or _normalize_serial(certificate.description["serial"]) in serials:

@@ -46,11 +46,11 @@ def drop_repeated(errors: _Errors) -> _Errors:
     return kept
 
 
-def format_errors(errors: Sequence[ErrorRow]) -> list[str]:
-    """Return indented lines with the errors' messages, and then their classes."""
+def format_errors(errors: Sequence[ErrorRow], key: str) -> list[str]:
+    """Return indented lines with the errors' messages, and then their classes. The line above them names ``key``."""
     lines: list[str] = []
     for error in errors:
-        lines += _split_message(error["message"])
+        lines += _split_message(error["message"].removeprefix(f"{key}: "))
 
     if len(lines) > _MAX_LINES:  # a message begins with the cause and ends with the remedy
         half = _MAX_LINES // 2

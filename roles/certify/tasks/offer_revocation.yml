@@ -24,6 +24,7 @@
         __keyops_revocation_result:
           msg: "{{ ansible_failed_result.msg | default('the task failed; see its output') }}"
           results: "{{ ansible_failed_result.results | default([]) }}"
+          crl: "{{ ansible_failed_result.crl | default('') }}"
       # The recap ignores the changes of a failed task.
       changed_when: ansible_failed_result.changed | default(false) | bool
 

@@ -222,7 +222,7 @@ def test_mistakes_in_the_variables_are_named(fleet):
     fleet.add("kind", keyops_issuer="")
     fleet.add("passphrase", keyops_issuer=fleet.issuer(key_passphrase="another one"))
     done = fleet.run("keyops.lifecycle.provision")
-    failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text, re.MULTILINE))
+    failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text.partition("TASK [Record")[0], re.MULTILINE))
     assert all("keyops_keys: " in failures[name] for name in ("null", "dictionary", "text")), done.text
     assert "keyops_issuer: it must be a dictionary" in failures["kind"]
     assert '"error_class": "OptionError"' in failures["kind"] and "caused by" not in done.text

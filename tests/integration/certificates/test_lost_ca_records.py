@@ -19,6 +19,7 @@ from plays import story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
+from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations import merged_revocations
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
@@ -63,7 +64,8 @@ class Site:
         options = {"key_ids": [key_id(Path(self.item(name)["key"]))], "reason": "a test", "recovery_groups": []}
         plan = self.controller.run("key_compromise", **options)
         offer = {"certificates": plan["to_revoke"] + plan["to_confirm"], "reason": "keyCompromise"}
-        rows = self.controller.run("issuer_revocation", issuer=self.estate.issuer, **offer)["results"]
+        result = self.controller.run("issuer_revocation", issuer=self.estate.issuer, **offer)
+        rows = merged_revocations([{"certificates": offer["certificates"], "result": result}])
         return self.controller.run("key_compromise", revoked=rows, **options)
 
     def forge_note(self, certificate):
@@ -197,6 +199,7 @@ def test_compromise_does_not_report_what_only_the_vault_notes(site):
     for name in ("second", "first"):
         report = site.compromise(name)
         assert not report["left"] and "Revoked:" in report["lines"] and site.is_revoked(name)
+        assert f"  {site.find_crl()}" in report["lines"]
 
 
 def test_a_forged_note_revokes_nothing_and_can_be_dismissed(site):

@@ -208,9 +208,12 @@ class _Player:
         succeeded = self._run_tasks(block["block"], hosts, scope)
         if "rescue" in block:
             failed = [host for host in hosts if host not in succeeded and not self._is_unreachable(host)]
-            for host in failed:
-                self.facts[host].update(ansible_failed_result=self._failures.pop(host), ansible_failed_task={})
+            causes = {host: self._failures.pop(host) for host in failed}
+            for host, cause in causes.items():
+                self.facts[host].update(ansible_failed_result=cause, ansible_failed_task={})
             succeeded += self._run_tasks(block["rescue"], failed, scope)
+            if block["rescue"][-1].get("ansible.builtin.import_tasks", "").endswith("keep_failure.yml"):
+                self._failures.update(causes)  # its own failure only points to the cause
 
         reachable = [host for host in hosts if not self._is_unreachable(host)]
         finished = self._run_tasks(block.get("always", []), reachable, scope)

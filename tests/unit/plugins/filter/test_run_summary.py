@@ -68,7 +68,7 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
     for key, message in (("/a", "start nginx"), ("/b", "start nginx"), ("/c", "start postfix")):
         outcomes[key] = {"outcome": "failed", "key_id": None, "error": {"class": "ServiceError", "message": message}}
     rotation = {"removed": [], "results": [{"key": key, "state": "due"} for key in outcomes], "outcomes": outcomes}
-    assert explain("rotate", keyops_rotation=rotation, __keyops_batch_failure="start nginx. start postfix") == [
+    assert explain("rotate", keyops_rotation=rotation, __keyops_host_failure="start nginx. start postfix") == [
         *("h /a: NOT rotated", "  start nginx", "  Error class: ServiceError"),
         "h /b: NOT rotated (ServiceError)",
         *("h /c: NOT rotated", "  start postfix", "  Error class: ServiceError"),
@@ -81,7 +81,7 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
         ("archive", {"__keyops_archived": {"failed": False, "error_class": "KeyLost", "msg": "why"}}),
         ("archive", {"__keyops_archived": {"unreachable": True, "msg": "why"}}),
         ("recover", {"__keyops_requested": {"failed": True, "msg": "why"}}),
-        ("provision", {"__keyops_batch_failure": "why"}),
+        ("provision", {"__keyops_host_failure": "why"}),
         ("provision", {"__keyops_services": {"notification": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
         (
             "provision",
@@ -105,3 +105,9 @@ def test_a_hosts_message_is_escaped_indented_and_bounded() -> None:
     lines = explain("archive", __keyops_archived={"failed": True, "error_class": "A\x1b", "msg": message})
     assert lines[0] == "h: FAILED" and lines[-2] == "  The remedy" and len(lines) < 30
     assert all(line.startswith("  ") and line.isprintable() and len(line) < 2100 for line in lines[1:])
+
+
+def test_the_failure_of_a_host_is_not_hidden_by_another_error_of_one_of_its_keys() -> None:
+    row = {"key": "/a", "refusal": {"class": "E", "message": "/a: it signs"}}
+    lines = explain("archive", __keyops_archived={"results": [row]}, __keyops_host_failure="why")
+    assert lines == ["h /a: NOT archived", "  it signs", "  Error class: E", "h: FAILED", "  why"]

@@ -1,0 +1,11 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# For a rescue section before summary.yml: record the cause, and fail again, because the section would clear the failure.
+- name: Record the cause for the summary
+  ansible.builtin.import_tasks: record_failure.yml
+
+- name: Stop the hosts that have failed
+  ansible.builtin.fail:
+    msg: This host has failed. The summary gives the cause.

@@ -1,0 +1,9 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# For a rescue section, the only place where Ansible tells why a host has failed. It does so even if no_log hides the result.
+- name: Record the failure
+  ansible.builtin.set_fact:
+    __keyops_host_failure: >-
+      {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
