@@ -425,6 +425,7 @@ def enrol(
     key_algorithms.update(requested)
     certificates = [agent_dir.get_file_path(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
     if not all(os.path.exists(certificate) for certificate in certificates):
+        print_lines("Generating your keys. This can take a minute.")
         enrolment.generate_keys(agent_dir, options, key_algorithms, findings)
     with KeyRing() as ring:
         unlocked = dialogue.UnlockedKeyOptions(**options, key_ring=ring)

@@ -5,4 +5,4 @@ minor_changes:
   - recovery_request, key_recovery, data_recovery - the options ``letters`` and ``letters_dir``.
 bugfixes:
   - recover, restore_host - the status and the audit no longer report a recovered key as not seen.
-  - status - a key that only lacks its certificate is shown as present (``uncertified`` in JSON).
+  - status - a key that only lacks its certificate is shown with the date on which it was present, or as lost once its recovery is requested.

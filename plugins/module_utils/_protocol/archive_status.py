@@ -140,6 +140,10 @@ class InstalledRow(TypedDict):
     uncertified: bool
     #: The state is ``unknown``, but the event log shows that the key was recovered since it was missing.
     recovered: bool
+    #: When a key that is ``uncertified`` or ``recovered`` was present.
+    seen: str | None
+    #: When the recovery of an ``unknown`` key was requested, if it has not been seen since.
+    requested: str | None
 
 
 class CaRow(TypedDict):
@@ -164,6 +168,7 @@ class CertificateSummary(TypedDict):
     unknown: list[InstalledRow]
     uncertified: list[InstalledRow]
     recovered: list[InstalledRow]
+    requested: list[InstalledRow]
     unverified: list[InstalledRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]

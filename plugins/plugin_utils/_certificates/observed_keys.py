@@ -10,6 +10,7 @@ warning, and the next run makes up for it.
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
@@ -38,6 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 _AUTHORITY_KEY_IDENTIFIER = "2.5.29.35"
 _KEY_IDENTIFIER_TAG = 0x80
 _MAX_IDENTIFIER_SIZE = 64
+#: How long the time of a sighting is kept, so that a repeated run writes nothing.
+_SIGHTING_PERIOD = datetime.timedelta(days=1)
 
 
 @dataclass(frozen=True)
@@ -70,7 +73,7 @@ class ObservedKey:
         certificate: None if no run has seen one, or the last one found it or its key missing.
         ahead: The value of ``keyops_rotate_ahead``.
         is_pending: Its services have not been observed with this certificate.
-        is_present: The last run found the key itself. This is recorded only while it has no certificate.
+        seen: When a run found the key itself; empty if the last one did not. It is stored only without a certificate.
         missing_after: The number of the last event when a run last found the key missing, or 0. The status takes a
             later recovery as a sighting. Only vault servers need it, because a recovery cannot write these notes there.
         is_missed_now: This run has not found the key. It is not stored.
@@ -80,14 +83,17 @@ class ObservedKey:
     ahead: str = f"{due_dates.DEFAULT_AHEAD.days}d"
     has_services: bool = False
     is_pending: bool = False
-    is_present: bool = False
+    seen: str = ""
     missing_after: int = 0
     is_missed_now: bool = field(default=False, compare=False)
 
     def set_present(self, is_present: bool) -> None:
         """Take over whether this run has found the key itself."""
-        self.is_present = is_present
         self.is_missed_now = not is_present
+        if not is_present:
+            self.seen = ""
+        elif not self.seen or times.now() - times.parse(self.seen) >= _SIGHTING_PERIOD:
+            self.seen = times.format_time(times.now())
 
     def set_certificate(self, certificate: Certificate | None) -> None:
         """Take over what a certificate file has. If that lacks the chain, keep what is known from another file."""
@@ -103,7 +109,7 @@ _KEY_FIELDS = {
     "ahead": str,
     "has_services": bool,
     "is_pending": bool,
-    "is_present": bool,
+    "seen": str,
     "missing_after": int,
 }
 _CERTIFICATE_FIELDS = get_type_hints(Certificate)
@@ -237,7 +243,7 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
         for key in keys.keys() & certificates.keys():
             if keys[key].certificate is None:
                 keys[key].certificate = certificates[key]
-                keys[key].is_present = True
+                keys[key].seen = times.format_time(times.now())
                 keys[key].is_pending = keys[key].has_services
 
     return update(vault, host, change) if certificates else []
@@ -246,9 +252,9 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
 def _dump(observed: ObservedKey) -> dict[str, Any]:
     members = asdict(observed)
     members["certificate"] = members["certificate"] or {}
-    if observed.certificate or not observed.is_present:
-        del members["is_present"]  # earlier releases would not read the certificate of such an entry
-    if observed.certificate or observed.is_present or not observed.missing_after:
+    if observed.certificate or not observed.seen:
+        del members["seen"]  # earlier releases would not read the certificate of such an entry
+    if observed.certificate or observed.seen or not observed.missing_after:
         del members["missing_after"]
     del members["is_missed_now"]
     return members
@@ -265,10 +271,12 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
-    members = {"is_present": False, "missing_after": 0, **stored}  # these members are optional
+    members = {"seen": "", "missing_after": 0, **stored}  # these members are optional
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
+    if members["seen"]:
+        times.parse(members["seen"])
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
     return ObservedKey(**{**members, "certificate": certificate})
 

@@ -127,7 +127,8 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
     decision_rows: list[DecisionRow] = []
     drills = []
     invalid = []
-    for path, content in paging.read_each(vault, _walk_request_and_decision_paths(vault), _PAGE_SIZE):
+    statement_paths = walk_statement_paths(vault, paths.REQUESTS, paths.DECISIONS)
+    for path, content in paging.read_each(vault, statement_paths, _PAGE_SIZE):
         prefix, name = path.split("/", 1)
         completion_times = completed.get(name, {})
         try:
@@ -153,12 +154,12 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
     )
 
 
-def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
-    """Yield the vault paths of recovery requests and of decisions that the agents vote on.
+def walk_statement_paths(vault: Vault, *prefixes: str) -> Iterator[str]:
+    """Yield the vault paths of the recovery requests or decisions under these prefixes.
 
     The letters to recovery agents and the notes about disk keys that are stored among them are skipped.
     """
-    for prefix in (paths.REQUESTS, paths.DECISIONS):
+    for prefix in prefixes:
         for path in paging.walk_paths(vault, prefix):
             if not path.startswith(_SKIPPED_PREFIXES):
                 yield path

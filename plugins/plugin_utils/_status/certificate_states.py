@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
     KeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import recovered_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The states of certificates, grouped as the summary lists them.
@@ -64,7 +64,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
     standing = _Standing(vault, keys_by_host)
-    recovered = recovered_keys.find(vault, keys_by_host, events)
+    sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
     in_use = []
     unrecorded = []
@@ -73,7 +73,8 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
             unrecorded.append(host)
         for key, observed in sorted(keys.items()):
             state = standing.find_state(host, observed.certificate) or _evaluate_dates(observed, now)
-            rows.append(_describe(host, key, observed, state, (host, key) in recovered))
+            sighting = sightings.get((host, key)) if state == UNKNOWN else None
+            rows.append(_describe(host, key, observed, state, sighting))
             if observed.certificate and state != WITHDRAWN:
                 in_use.append(observed.certificate)
 
@@ -137,7 +138,9 @@ def _evaluate_dates(observed: ObservedKey, now: datetime.datetime) -> str:
     return "due" if reasons else "valid"
 
 
-def _describe(host: str, key: str, observed: ObservedKey, state: str, is_recovered: bool) -> InstalledRow:
+def _describe(
+    host: str, key: str, observed: ObservedKey, state: str, sighting: key_sightings.Sighting | None
+) -> InstalledRow:
     row = InstalledRow(
         host=host,
         key=key,
@@ -146,9 +149,17 @@ def _describe(host: str, key: str, observed: ObservedKey, state: str, is_recover
         expires=None,
         state=state,
         unverified=False,
-        uncertified=state == UNKNOWN and observed.is_present,
-        recovered=state == UNKNOWN and is_recovered,
+        uncertified=False,
+        recovered=False,
+        seen=None,
+        requested=None,
     )
+    if sighting and sighting.is_lost:
+        row["requested"] = sighting.requested
+    elif sighting and sighting.seen:
+        row["seen"] = sighting.seen
+        row["recovered"] = sighting.is_recovered
+        row["uncertified"] = not sighting.is_recovered
     if observed.certificate:
         row["key_id"] = observed.certificate.key_id
         row["issuer"] = observed.certificate.issuer
@@ -219,20 +230,23 @@ def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[
     unverified = [row for row in rows if row["unverified"]]
     uncertified = [row for row in rows if row["uncertified"]]
     recovered = [row for row in rows if row["recovered"]]
-    unseen = [row for row in rows if row["state"] == UNKNOWN and not row["uncertified"] and not row["recovered"]]
+    requested = [row for row in rows if row["requested"]]
+    unseen = [row for row in rows if row["state"] == UNKNOWN and not row["seen"] and not row["requested"]]
     found = Counter(row["state"] for row in rows)
     counts = {state: found[state] for state in STATES}
     counts["unverified"] = len(unverified)
     counts["uncertified"] = len(uncertified)
     counts["recovered"] = len(recovered)
+    counts["requested"] = len(requested)
     return CertificateSummary(
         counts=counts,
         next_to_expire=select(IN_TIME),
         overdue=select(OVERDUE),
         unusable=select(UNUSABLE),
-        unknown=[*unseen, *uncertified, *recovered][:_MAX_EXAMPLES],
+        unknown=[*unseen, *requested, *uncertified, *recovered][:_MAX_EXAMPLES],
         uncertified=uncertified[:_MAX_EXAMPLES],
         recovered=recovered[:_MAX_EXAMPLES],
+        requested=requested[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
         cas=cas,
         unrecorded_hosts=unrecorded,

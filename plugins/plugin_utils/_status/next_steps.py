@@ -60,6 +60,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     steps += _recommend_for_departures(status)
     steps += _recommend_for_certificates(status["certificates"])
     steps += _recommend_for_former_quorums(status, survey, waiting)
+    steps += _recommend_for_lost_keys(status)
     steps += _recommend_for_requests(status)
     steps += _recommend_for_decisions(status)
     steps += _recommend_for_agents(status)
@@ -166,7 +167,12 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     if aims:
         text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
         yield _Step(offer(text, "run", playbook="rotate"), "rotate")
-    if summary["unknown"]:
+
+    counts = summary["counts"]
+    if counts["uncertified"]:
+        text = "Have a CA sign the CSR of each key that has no certificate, and install the certificate on the host"
+        yield _Step(f"{text}. {offer('Then provision', 'run', playbook='provision')}.", "provision")
+    if counts["unknown"] > counts["uncertified"] + counts["requested"]:
         text = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
         exceptions = "Without an issuer, install the certificate first. For a key that is not in keyops_keys, rotate."
         yield _Step(f"{text}. {exceptions}", "provision")
@@ -194,20 +200,38 @@ def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Colle
             yield _Step("Retire the former agents.", "agents")
 
 
+def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
+    """Recommend a new recovery request for the lost keys whose hosts no longer have an open one."""
+    requesting_hosts = {row["host"] for row in status["requests"]}
+    if any(row["host"] not in requesting_hosts for row in status["certificates"]["requested"]):
+        text = "Request the lost keys again. If they are back on their hosts, provision instead."
+        yield _Step(text, "request", ("keyops_host=HOST", "keyops_reason=REASON"))
+
+
 def _recommend_for_requests(status: Status) -> Iterator[_Step]:
-    """Recommend the next action for each open recovery request that can still be completed."""
+    """Recommend the next action for each open recovery request that can still be completed.
+
+    The playbook that completes a request reads its replies, so ``agents`` is needed only to write missing letters.
+    """
+    has_letters = any(row["step"] == "approve" for row in status["letters"])
     for row in status["requests"]:
         if not row["possible"]:
             continue
 
         request_variable = f"keyops_request_id={row['id']}"
         host_variable = f"keyops_host={row['host']}"
+        lead = "Complete"
         if row["needed"]:
-            yield _Step(_format_review_instruction(row, "request"), "agents")
-        elif row["drill"]:
-            yield _Step("Complete the drill.", "drill", (host_variable,))
+            review = _format_review_instruction(row, "request")
+            if not has_letters:
+                yield _Step(review, "agents")
+                continue
+            lead = f"{review} When they have replied, complete"
+
+        if row["drill"]:
+            yield _Step(f"{lead} the drill.", "drill", (host_variable,))
         else:
-            text = f"Complete request {row['id'][:8]} (for data, run recover_data again)."
+            text = f"{lead} request {row['id'][:8]} (for data, run recover_data again)."
             yield _Step(text, "recover", (host_variable, request_variable))
 
 
@@ -261,7 +285,7 @@ def _recommend_for_agents(status: Status) -> Iterator[_Step]:
         text = f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml."
         yield _Step(offer(text, "renew_agent"))
 
-    if any(not row["optional"] for row in status["letters"]):
+    if any(not row["optional"] and row["step"] != "approve" for row in status["letters"]):
         yield _ask_agents("Collect the agents' replies.")
 
 

@@ -126,7 +126,7 @@ def _describe_volumes(summary: VolumeSummary | None) -> _RawSections:
 def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     """Return the sections about certificates, their services and their CAs."""
     counts = _count_certificates(summary)
-    unseen = [row for row in summary["unknown"] if not row["uncertified"] and not row["recovered"]]
+    unseen = [row for row in summary["unknown"] if not row["seen"] and not row["requested"]]
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -139,17 +139,18 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
         "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
-        "No certificate": format_rows(summary["uncertified"], ["uncertified"], "the key is present"),
-        "Recovered": format_rows(summary["recovered"], ["recovered"], "the key is present"),
+        "Lost": format_rows(summary["requested"], ["requested"], "its recovery was requested on {requested:.10}"),
+        "No certificate": format_rows(summary["uncertified"], ["uncertified"], "the key was present on {seen:.10}"),
+        "Recovered": format_rows(summary["recovered"], ["recovered"], "the key was present on {seen:.10}"),
         "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
         "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
     }
 
 
 def _count_certificates(summary: CertificateSummary) -> dict[str, int]:
-    """Return the counts for the screen, on which a key that is present is not unknown."""
+    """Return the counts for the screen, on which a key that is known to be present or lost is not unknown."""
     counts = summary["counts"]
-    return {**counts, "unknown": counts["unknown"] - counts["uncertified"] - counts["recovered"]}
+    return {**counts, "unknown": counts["unknown"] - counts["uncertified"] - counts["recovered"] - counts["requested"]}
 
 
 def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
@@ -159,6 +160,8 @@ def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
         parts.append(f"{counts['uncertified']} not installed")
     if counts["recovered"]:
         parts.append(f"{counts['recovered']} not inspected since the key's recovery")
+    if counts["requested"]:
+        parts.append(f"{counts['requested']} whose key is lost")
     if not parts:
         return []
 

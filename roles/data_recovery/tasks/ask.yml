@@ -30,7 +30,7 @@
 - name: Show what to tell the agents
   ansible.builtin.debug:
     msg: >-
-      {{ __keyops_data_lines + keyops_request.letter_lines | default([]) + [__keyops_data_next]
+      {{ __keyops_data_lines + __keyops_data_letter_lines + [__keyops_data_next]
          + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}
   vars:
     __keyops_data_lines:
@@ -38,6 +38,10 @@
       - "Key owner:  {{ keyops_data_owner }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting.
+    # An earlier run has said to whom its letters go, and this one reads the replies.
+    __keyops_data_letter_lines: >-
+      {{ keyops_request.letter_lines | default([]) if keyops_request is changed else
+         keyops_request.letter_lines | default([]) | reject('match', 'Send to |Save the replies ') | list }}
     __keyops_data_absent: "{{ __keyops_data_source_stats.results | rejectattr('stat.exists') | map(attribute='item') }}"
     __keyops_data_next: >-
       {{ 'This run waits for their approvals.' if keyops_data_wait | int > 0 else

@@ -8,14 +8,14 @@
     - keyops_requester_key is not match('[A-Za-z0-9]+:')
     - keyops_requester_certificate.startswith('/')
   block:
-    - name: Look for the key
+    - name: Look for the requester's signing key
       ansible.builtin.stat:
         path: "{{ keyops_requester_key }}"
         get_checksum: false
         get_mime: false
       register: __keyops_requester_found
 
-    - name: Generate the key
+    - name: Generate the requester's signing key
       keyops.lifecycle.private_key:
         keys:
           - key: "{{ keyops_requester_key }}"
@@ -25,7 +25,7 @@
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       when: not __keyops_requester_found.stat.exists
 
-    - name: Ensure that the certificate is valid
+    - name: Ensure that the requester's certificate is valid
       keyops.lifecycle.requester_certificate:
         key: "{{ keyops_requester_key }}"
         passphrase: "{{ keyops_requester_passphrase | default(omit) }}"

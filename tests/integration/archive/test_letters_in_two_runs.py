@@ -67,5 +67,5 @@ def test_recover_data_takes_two_runs(firm: company.Company) -> None:
         "keyops_requester_certificate": requester["signing_certificate"],
         "keyops_data_sources": [{"src": str(message), "dest": "mail"}],
     }
-    run_twice(firm, case.worker, "recover_data", variables)
+    assert "Send to " not in run_twice(firm, case.worker, "recover_data", variables)
     assert (case.folder / "mail").read_bytes() == b"a mail"

@@ -167,7 +167,7 @@ def test_a_recovered_key_is_present_until_a_run_misses_it(scene: story.Scene, va
             agent.approve(scene.vault_path, request_id, "post1", vault=vaults[agent.name])
         scene.recover(host, request_id, lost_id, vault=vaults["restorer"])
         screen = show_status()
-        assert "mail.key: the key is present" in screen and "was not seen" not in screen
+        assert "mail.key: the key was present on" in screen and "was not seen" not in screen
 
     audit_options = {"gathered": {}, "expiring_within": "1d", "weak_keys": "off", **groups}
     audit = host.run("fleet_audit", vault=vaults["auditor"], **audit_options)["audit"]

@@ -138,7 +138,7 @@ def test_only_keys_that_are_still_in_use_become_overdue(simulation):
 
 def test_the_step_for_an_unknown_certificate_makes_it_known(simulation):
     item = provision(simulation, "partner").items["partner"]
-    assert "Without an issuer, install the certificate first" in show(simulation)
+    assert "Have a CA sign the CSR" in show(simulation)
     csr = x509.load_pem_x509_csr(Path(item["request"]["path"]).read_bytes())
     Path(item["certificate"]).write_bytes(simulation.world.authority.answer(csr))
     simulation.run(Run("provision"))

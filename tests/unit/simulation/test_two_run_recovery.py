@@ -97,18 +97,32 @@ def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
     item = {"key": str(site.key), "purpose": "smime_encryption", "names": ["anna@example.com"], "issuer": False}
     site.host.variables["keyops_keys"] = [item]
     site.run("provision")
-    assert "other.key: the key is present" in site.show_status()
+    assert "other.key: the key was present on" in site.show_status()
     site.key.unlink()
-    site.fail("provision", "lost")
-    assert "other.key: the key or its certificate was not seen" in site.show_status()
+    site.run("request")
+    screen = site.show_status()
+    assert "other.key: its recovery was requested on" in screen and "was present" not in screen
+    assert "lifecycle.recover -e keyops_host=host1" in screen and screen.count("lifecycle.agents") == 1
+    assert "lifecycle.provision" not in screen
 
+    site.world.clock.advance(days=2)
+    screen = site.show_status()
+    assert "Request the lost keys again" in screen and "was present" not in screen
+
+    for _agent, expired_letter in site.list_letters():
+        expired_letter.unlink()
     site.run("request")
     site.answer(2)
     site.run("recover")
     screen = site.show_status()
-    assert "other.key: the key is present" in screen and "was not seen" not in screen
+    assert "other.key: the key was present on" in screen and "was not seen" not in screen
+    assert "Have a CA sign the CSR" in screen and "certificates are unknown" not in screen
     counts = drill.read_status_file(site.world)["certificates"]["counts"]
     assert counts["unknown"] == counts["uncertified"] == 1
+
+    site.key.unlink()
+    site.fail("provision", "lost")
+    assert "other.key: the key or its certificate was not seen" in site.show_status()
 
 
 @pytest.mark.system
