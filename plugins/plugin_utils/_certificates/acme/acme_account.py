@@ -38,6 +38,8 @@ except ImportError:
 
 MIN_POLL_DELAY = 0.25
 _MAX_POLL_DELAY = 5.0
+#: Seconds before each retry of HTTP 404.
+_REPLICATION_DELAYS = (0.5, 1.0, 2.0, 4.0, 8.0)
 _BASE64URL = re.compile(r"(?:[A-Za-z0-9_-]{4})*(?:[A-Za-z0-9_-]{2,4})")
 #: A server behind a load balancer may reject several nonces in a row.
 _NONCE_ATTEMPTS = 30
@@ -155,7 +157,7 @@ class Account:
 
     def fetch(self, url: Any, description: str) -> Mapping[str, Any]:
         """Fetch the ACME order or authorization at ``url``. An error names it as ``description``."""
-        response = self.post(url)
+        response = self.post_to_resource(url)
         response.require_success(description)
         return response.body
 
@@ -168,13 +170,26 @@ class Account:
         """
         delay = MIN_POLL_DELAY
         while True:
-            response = self.post(url)
+            response = self.post_to_resource(url)
             response.require_success(description)
             awaited = describe_wait(response.body)
             if not awaited:
                 return response.body
             self.server.wait_to_poll(response, delay, awaited)
             delay = min(2 * delay, _MAX_POLL_DELAY)
+
+    def post_to_resource(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
+        """Send a signed POST to an order, authorization, challenge or certificate that the CA has named.
+
+        Let's Encrypt reads from database replicas, which may not have it yet, so HTTP 404 is retried.
+        """
+        response = self.post(url, payload)
+        for delay in _REPLICATION_DELAYS:
+            if response.status != 404:
+                break
+            self.server.wait(delay, f"a resource that the CA has named ({response.problem})")
+            response = self.post(url, payload)
+        return response
 
     def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
         """Send a signed POST, retrying bad nonces and temporary failures. Without a payload, it is a POST-as-GET."""

@@ -55,7 +55,7 @@ def choose(account: Account, download: AcmeResponse, preferred: str | None, warn
 
 def _fetch_alternate(account: Account, url: str, default_chain: bytes) -> bytes:
     """Download another chain, or raise an error unless it begins with the same certificate as the default."""
-    response = account.post(url)
+    response = account.post_to_resource(url)
     response.require_success("its download")
     leaf = pem.read_contents(response.content, pem.CERTIFICATE)[0]
     if leaf != pem.read_contents(default_chain, pem.CERTIFICATE)[0]:

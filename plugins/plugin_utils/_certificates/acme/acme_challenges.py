@@ -119,7 +119,7 @@ def validate(account: Account, authorizations: Sequence[PendingAuthorization]) -
 
 def _start_validation(account: Account, pending: PendingAuthorization) -> None:
     """Notify the ACME server that a challenge is published and can be validated."""
-    response = account.post(pending.challenge.get("url"), {})
+    response = account.post_to_resource(pending.challenge.get("url"), {})
     if response.ok:
         return
     # Another host with the same name may have answered first.

@@ -135,19 +135,21 @@ def create_order(account: Account, csr: Csr, profile: str | None, replaces: str 
 def finalize_order(account: Account, csr: Csr, order_url: str, profile: str | None) -> AcmeResponse:
     """Finalize an ACME order whose authorizations are valid, and return the response with its certificate chain."""
     while True:
-        order = _poll_order(account, order_url, "pending", "the order to become ready")
+        order = _poll_order(account, order_url, ("pending",), "the order to become ready")
+        unfinished: tuple[str, ...] = ("processing",)
         if order.get("status") == "ready":
-            response = account.post(order.get("finalize"), {"csr": encode_base64url(csr.der)})
+            response = account.post_to_resource(order.get("finalize"), {"csr": encode_base64url(csr.der)})
             if response.error_type != "orderNotReady":  # finalized by another host, or by a retry
                 response.require_success("the CSR")
+                unfinished = ("pending", "ready", "processing")  # a replica may still have an earlier status
             if response.body.get("status") == "processing":
                 account.server.wait_to_poll(response, 0, "the certificate")
 
-        order = _poll_order(account, order_url, "processing", "the certificate")
+        order = _poll_order(account, order_url, unfinished, "the certificate")
         if order.get("status") != "valid":
             raise IssuerRefused(f"the order failed ({describe_problem(order.get('error')) or 'no reason'}); run again")
 
-        download = account.post(order.get("certificate"))
+        download = account.post_to_resource(order.get("certificate"))
         download.require_success("the certificate's download")
         certificates = certificate_reading.parse(download.content, "the ACME server's reply")
         if any(certificate.key_id == csr.key_id for certificate in certificates):
@@ -168,6 +170,6 @@ def _replace_used_order(account: Account, csr: Csr, used_url: str, profile: str 
     return url
 
 
-def _poll_order(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
-    """Poll an ACME order until it no longer has this status, and return it. ``awaited`` is for a timeout's message."""
-    return account.poll(url, "the order", lambda order: awaited if order.get("status") == status else "")
+def _poll_order(account: Account, url: str, statuses: tuple[str, ...], awaited: str) -> Mapping[str, Any]:
+    """Poll an ACME order until it has none of these statuses, and return it. ``awaited`` is for a timeout's message."""
+    return account.poll(url, "the order", lambda order: awaited if order.get("status") in statuses else "")

@@ -424,6 +424,24 @@ def test_a_huge_estimate_of_a_pending_authorization_is_ignored(server: Script, s
     assert not known_heads.get_state_directory().exists()
 
 
+def test_a_lagging_replica_loses_no_certificate(server: Script, settings: dict) -> None:
+    orders, issued = script_issuance(server, settings)
+    server.answers["/order"].insert(2, server.answers["/order"][1])  # still ready after it was finalized
+    paths = ("/order", "/authz", "/challenge", "/finalize", "/certificate")
+    for path in paths:
+        server.answers[path][:0] = [problem(404, "malformed")] * 2
+    assert run_module("acme_certificates", acme=settings, orders=orders)["results"] == [{"issued": issued}]
+    assert len(server.list_payloads("/newOrder")) == 1
+    assert all(len(server.list_payloads(path)) > 2 for path in paths)
+
+
+@pytest.mark.system
+def test_an_order_that_stays_missing_is_refused(server: Script, settings: dict, slept: list[float]) -> None:
+    server.answers["/order"] = [problem(404, "malformed")]
+    result = order(settings)
+    assert result["error_class"] == "IssuerRefused" and "HTTP 404" in result["msg"] and slept == [0.5, 1, 2, 4, 8]
+
+
 @pytest.mark.system
 def test_an_unusable_alternate_chain_loses_no_certificate(
     server: Script, settings: dict, leaf: x509.Certificate
