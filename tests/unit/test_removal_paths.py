@@ -84,6 +84,7 @@ SAFE = {
         "_write_files": NO_KEY,
         "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",
     },
+    "module_utils/_tasks/rotated_keys.py": {"_remove_supplied": "a validated file without a key, once it is installed"},
     "module_utils/_certification/certificate_restore.py": {"restore": "only certificates; a shared file keeps its key"},
     "module_utils/_certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
     "module_utils/_certification/certificate_copies.py": {"write": NO_KEY},

@@ -140,7 +140,12 @@ class SuccessorCertificate(NextCertificate):
     archived_usage: str
 
 
-class InspectionReply(TypedDict):
+class _SuppliedCertificates(TypedDict, total=False):
+    #: By key reference, for each member of ``certificates`` that is for the key in use: whether it is installed.
+    supplied: dict[str, bool]
+
+
+class InspectionReply(_SuppliedCertificates):
     """The relay from the inspection step."""
 
     #: By key reference.

@@ -9,6 +9,7 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions, Volume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import CriteriaOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply, ModuleStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
@@ -71,7 +72,18 @@ class BatchReply(TypedDict):
     volumes: list[Volume]
 
 
+class SuppliedRequest(TypedDict):
+    """A validated certificate that the operator has supplied for the key in use."""
+
+    key_id: str
+    #: The digest of its file.
+    digest: str
+
+
 BATCH: Step[BatchRequest, BatchReply, None] = Step("steps")
 #: The one step that is no other module's. The request has certificate paths by key reference. The reply has, for each
 #: of those keys that exists, its certificates as PEM.
 CERTIFICATES: Step[dict[str, str], dict[str, str], None] = Step("certificates")
+#: Both take one key.
+INSTALL_SUPPLIED: Step[SuppliedRequest, None, WriteRow] = Step("install_supplied")
+REMOVE_SUPPLIED: Step[SuppliedRequest, None, None] = Step("remove_supplied")

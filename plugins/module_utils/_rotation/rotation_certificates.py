@@ -77,8 +77,8 @@ def find_problem(item: KeyItem) -> str | None:
     return verdict.get("problem")
 
 
-def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
-    """Return the certificate chain and CSR of a rotation's new key, for the controller to validate."""
+def describe_successor(item: KeyItem, key_id: str, is_in_use: bool = False) -> NextCertificate:
+    """Return the next certificate chain and the CSR of a successor or of the key in use, for validation."""
     path = get_successor_path(item)
     ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
@@ -88,12 +88,14 @@ def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
 
     csr_file = None
     if item["request"]:
-        csr_path = build_successor_name(rotation_files.build_base_path(item, "request"))
-        csr_file = certificate_files.read(csr_path)
+        next_csr_path = build_successor_name(rotation_files.build_base_path(item, "request"))
+        csr_file = certificate_files.read(item["request"] if is_in_use else next_csr_path)
 
     problem = chain.problem
     if not problem and not _is_plain_pem(chain) and pem.has_private_key_label(chain.file.content):
         problem = f"{path}: it needs reordering or conversion, which is not done because it also holds a private key"
+    if not problem and is_in_use and pem.has_private_key_label(chain.file.content):
+        problem = f"{path}: it also holds a private key; leave only certificates in it"
     return {
         "certificate": chain.text,
         "request": csr_file.text if csr_file else "",
@@ -131,7 +133,7 @@ def convert_successor(item: KeyItem, key_id: str) -> list[str]:
         protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
         safe_files.replace(safe_files.NewFile(path, content, **protection))
 
-    warnings = _warn_of_dropped_names(item)
+    warnings = warn_of_dropped_names(item)
     if len(ders) == 1 and current and len(current.certificates) > 1:
         warnings.append(
             f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
@@ -176,6 +178,32 @@ def read_successor_issuer_id(item: KeyItem, key_id: str | None, state_dir: str) 
         return None
     note = installed_certificates.read_note(state_dir, _read_successor_chain(item, key_id))
     return note.issuer_id if note else None
+
+
+def has_supplied(item: KeyItem) -> bool:
+    """Return whether a key that stays and has no issuer has a file at the path of a successor's certificate."""
+    if not (item["reuse_key"] and item["certificate"]) or item["issuer_id"] is not None:
+        return False
+    return os.path.exists(get_successor_path(item))
+
+
+def is_supplied_installed(item: KeyItem, key_id: str) -> bool:
+    """Return whether the certificate file has the supplied certificate of the key in use, and its issuers."""
+    supplied = _read_successor_chain(item, key_id)
+    current = _read_current(item)
+    if supplied is None or current is None:
+        return False
+    wanted = supplied.certificates[:1] if _is_der(current) else supplied.certificates
+    return {facts.der for facts in wanted} <= {facts.der for facts in current.certificates}
+
+
+def read_supplied(item: KeyItem, key_id: str, digest: str) -> CertificateFile:
+    """Return the supplied certificate with its issuers; raise FileError unless its file still has this digest."""
+    supplied = _read_successor_chain(item, key_id)
+    if supplied is None or supplied.digest != digest:
+        remedy = offer("run again", "repeat")
+        raise FileError(f"{get_successor_path(item)}: the file changed after it was validated; {remedy}")
+    return supplied
 
 
 def _read_successor_chain(item: KeyItem, key_id: str) -> CertificateFile | None:
@@ -256,7 +284,7 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     return certificate_files.read(item["certificate"], item["passphrase"])
 
 
-def _warn_of_dropped_names(item: KeyItem) -> list[str]:
+def warn_of_dropped_names(item: KeyItem) -> list[str]:
     """Return a warning if the successor key's certificate lacks a subject alternative name of the current one."""
     old = _read_current(item)
     if old is None:

@@ -48,13 +48,17 @@ def build_inspection_reply(
     ``key_ids`` is set, the IDs of the keys that rotations have replaced.
     """
     certificates: dict[str, protocol.SuccessorCertificate] = {}
+    supplied: dict[str, bool] = {}
     for item, row in zip(task.params["keys"], rows):
-        if item["certificate"] and row["state"] == "ready":
-            next_key_id = cast(str, row["next_key_id"])  # a key that is ready has a successor
-            receipt = _receipts.read_receipt(state_dir, next_key_id)
+        is_supplied = row["state"] == "current" and rotation_certificates.has_supplied(item)
+        if is_supplied or (item["certificate"] and row["state"] == "ready"):
+            key_id = cast(str, row["key_id"] if is_supplied else row["next_key_id"])  # its state implies that key
+            receipt = _receipts.read_receipt(state_dir, key_id)
             usage = receipt.usage if receipt else ""
-            description = rotation_certificates.describe_successor(item, next_key_id)
+            description = rotation_certificates.describe_successor(item, key_id, is_in_use=is_supplied)
             certificates[row["key"]] = {**description, "archived_usage": usage}
+            if is_supplied:
+                supplied[row["key"]] = rotation_certificates.is_supplied_installed(item, key_id)
 
     missing = [row["key"] for row in rows if row["key_id"] is None]
     histories = [
@@ -67,4 +71,7 @@ def build_inspection_reply(
         for row in rows:
             location = _receipts.normalize_location(row["key"])
             replaced_ids.extend(replaced_keys.read(state_dir, location))
-    return {"certificates": certificates, "receipted": receipted, "replaced": replaced_ids}
+    reply = protocol.InspectionReply(certificates=certificates, receipted=receipted, replaced=replaced_ids)
+    if supplied:
+        reply["supplied"] = supplied
+    return reply

@@ -392,6 +392,17 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
     return file
 
 
+def install(item: protocol.KeyItem, content: str, state_dir: str, warnings: list[str]) -> protocol.WriteRow:
+    """Install a validated PEM chain that the operator has obtained. The caller prevents concurrent changes."""
+    current = _read_certificate(item)
+    path = item["certificate"]
+    new = protocol.NewCertificate(path=path, content=content, digest=current.digest if current else "", asked="")
+    (row,) = _install_certificates([new], {path: item}, state_dir, warnings)
+    if not row["error"]:
+        uninstalled_certificates.remove(state_dir, path)
+    return row
+
+
 def _install_certificates(
     new_certificates: Sequence[protocol.NewCertificate],
     items: Mapping[str, protocol.KeyItem],

@@ -15,8 +15,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_lock
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -84,7 +86,11 @@ def _load_flow(step: protocol.KeyStep) -> provisioned_keys.Flow:
 
         return key_export_info.run
     if module == "rotated_keys":
-        return _read_certificates
+        flows: dict[str | None, provisioned_keys.Flow] = {
+            protocol.INSTALL_SUPPLIED.name: _install_supplied,
+            protocol.REMOVE_SUPPLIED.name: _remove_supplied,
+        }
+        return flows.get(step["step"], _read_certificates)
     return provisioned_keys.load_flow(step)
 
 
@@ -95,3 +101,28 @@ def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:
         if os.path.lexists(KeyLocation.parse(key).file or certificate):
             existing[key] = certificate
     return FlowResult(False, [], relay=provisioned_keys.read_certificates(existing, {}))
+
+
+def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
+    """Install the certificate that the operator has supplied for one key. Its file stays, in case of a rollback."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_certificate
+
+    (item,) = task.params["keys"]
+    request = task.read_relay(protocol.INSTALL_SUPPLIED)
+    supplied = rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
+    warnings = rotation_certificates.warn_of_dropped_names(item)
+    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    row = key_certificate.install(item, supplied.text, state_dir, warnings)
+    return FlowResult(not row["error"], [row], warnings=warnings)
+
+
+def _remove_supplied(task: HostTask[Any]) -> FlowResult[None, None]:
+    """Remove the file of one key's supplied certificate, unless it has changed since it was found installed."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
+
+    (item,) = task.params["keys"]
+    request = task.read_relay(protocol.REMOVE_SUPPLIED)
+    rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
+    safe_files.remove(rotation_certificates.get_successor_path(item))
+    return FlowResult(True, [])

@@ -103,7 +103,7 @@ def validate(
     usage = file["archived_usage"] or item["usage"] or row["usage"]
     if usage not in USAGE_BITS:
         usage = None
-    key_id = row["next_key_id"] or ""  # rotation_rows.py has checked that a successor has one
+    key_id = row["next_key_id"] or row["key_id"] or ""  # without a successor, it was supplied for the key in use
     try:
         terms = _build_requirements(certificate, file, key_id, usage)
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)

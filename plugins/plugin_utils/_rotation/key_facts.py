@@ -25,6 +25,7 @@ class KeyOptions:
         key: The key's path or URI.
         algorithm: The desired algorithm; None accepts any.
         certificate: The path of the certificate, if the key has one.
+        next_certificate: The path at which the operator supplies the next certificate, if it is known.
         can_certify: Whether the run can obtain a certificate: the item has a CSR and an issuer.
         issuer_id: The identity of the desired issuer, if it is known.
         issuer_not_after: The earliest expiry in that issuer's own chain, if it is known.
@@ -42,6 +43,7 @@ class KeyOptions:
     split_shared: bool = False
     replaces_placeholder: bool = False
     is_ca: bool = False
+    next_certificate: str | None = None
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,18 @@ class Successor:
 
 
 @dataclass(frozen=True)
+class SuppliedCertificate:
+    """A certificate that the operator has supplied for the key in use, and that is not installed.
+
+    Attributes:
+        problem: Why it is refused.
+    """
+
+    not_before: datetime.datetime | None = None
+    problem: str | None = None
+
+
+@dataclass(frozen=True)
 class HostFacts:
     """What the host has for one key.
 
@@ -116,6 +130,7 @@ class HostFacts:
     has_public_files: bool = False
     has_other_certificate: bool = False
     obstacle: str | None = None
+    supplied: SuppliedCertificate | None = None
 
 
 @dataclass(frozen=True)

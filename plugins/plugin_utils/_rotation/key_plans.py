@@ -39,8 +39,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.due_rea
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
     HostFacts,
+    InstalledCertificate,
     KeyOptions,
     Successor,
+    SuppliedCertificate,
     VaultFacts,
 )
 
@@ -123,6 +125,9 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)
+    if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
+        without_supplied = plan_key(options, replace(host, supplied=None), vault, criteria)
+        return _plan_supplied(without_supplied, options, host.supplied, host.certificate)
     location = KeyLocation.parse(options.key)
     if not location.kind.can_rename(location.text):
         is_unusable = is_revoked or banned is not None
@@ -255,11 +260,36 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
     """Plan a key that stays, and needs only a certificate."""
     if options.can_certify:
         return replace(plan, state="renew", step=NextStep.CERTIFY)
-    remedy = offer("replace its certificate yourself", "certify", key=options.key)
+    text = "replace its certificate yourself"
+    if options.next_certificate:
+        text = f"save a new certificate of this key as {options.next_certificate} and run again"
+    remedy = offer(text, "certify", key=options.key)
     problem = OptionError(
         f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or {remedy}"
     )
     return replace(plan, state="renew", problem=problem)
+
+
+def _plan_supplied(
+    plan: KeyPlan, options: KeyOptions, supplied: SuppliedCertificate, installed: InstalledCertificate | None
+) -> KeyPlan:
+    """Plan a key for which the operator has supplied a certificate; ``plan`` is its plan without that.
+
+    An unusable one is a failure only if the key needs a certificate.
+    """
+    path = options.next_certificate
+    problem = supplied.problem
+    if not problem and installed and supplied.not_before and supplied.not_before < installed.not_before:
+        problem = f"{path}: it is older than the installed certificate"
+    if not problem:
+        reasons = (*plan.reasons, Reason(f"{path} has a new certificate"))
+        return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, warnings=())
+
+    message = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
+    if plan.problem is None:
+        return replace(plan, warnings=(*plan.warnings, f"{message}. Replace or remove that file"))
+    remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
+    return replace(plan, problem=CertificateRefused(f"{message}. {remedy}"))
 
 
 def _plan_successor(

@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
@@ -36,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
     InstalledCertificate,
     KeyOptions,
     Successor,
+    SuppliedCertificate,
     VaultFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
@@ -126,6 +129,9 @@ class PlannedKey:
 
 def build_options(item: KeyItem) -> KeyOptions:
     """Return the options of a key to rotate that affect its plan. An issuer's identity implies a CSR."""
+    next_certificate = None
+    if item["certificate"] and item["reuse_key"]:
+        next_certificate = build_successor_name(rotation_files.build_base_path(item, "certificate"))
     return KeyOptions(
         key=item["key"],
         algorithm=item["algorithm"],
@@ -134,6 +140,7 @@ def build_options(item: KeyItem) -> KeyOptions:
         issuer_id=item["issuer_id"],
         reuse_key=item["reuse_key"],
         split_shared=item["split_shared"],
+        next_certificate=next_certificate,
     )
 
 
@@ -302,6 +309,9 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             problem=row["problem"],
             needs_revocation=_needs_revocation(row),
         )
+    supplied = None
+    if "supplied" in row and not row["is_supplied_installed"]:
+        supplied = SuppliedCertificate(parse_optional_time(row["supplied"].not_before), row["supplied"].problem)
     return HostFacts(
         key_id=row["key_id"],
         algorithm=row["algorithm"],
@@ -314,6 +324,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_public_files=row["has_public_files"],
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
+        supplied=supplied,
     )
 
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import shared_switches
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import shared_switches, supplied_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
@@ -42,8 +42,9 @@ def request_tasks(state: RotationState) -> None:
     requests.resumes = has_requests and not state.check_mode
     shared_switches.end_task(state)
     for key in state.list_open(state.planned):
-        # The next task need not inspect it, unless another host may give it a successor.
-        if state.planned[key].plan.step is NextStep.NONE and key not in state.progress.shared:
+        # The next task need not inspect it, unless another host may give it a successor, or it has a file to remove.
+        is_needed = key in state.progress.shared or supplied_certificates.is_installed(state.planned[key])
+        if state.planned[key].plan.step is NextStep.NONE and not is_needed:
             state.progress.of(key).is_stopped = True
 
 

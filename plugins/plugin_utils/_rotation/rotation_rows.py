@@ -78,6 +78,9 @@ class CheckedRow(InspectionRow, total=False):
     """A validated inspection row; a successor with a certificate has a verdict."""
 
     verdict: successor_certificates.Verdict
+    #: The verdict on a certificate that the operator has supplied for the key in use.
+    supplied: successor_certificates.Verdict
+    is_supplied_installed: bool
 
 
 def check_inspection_rows(
@@ -103,6 +106,10 @@ def _add_verdict(
     This applies only if the replacement is ready for use and has a certificate. An invalid certificate changes the
     rotation's state from ``ready`` to ``waiting``.
     """
+    supplied = reply.relay.get("supplied") if isinstance(reply.relay, dict) else None
+    if row["state"] == "current" and item["certificate"] and isinstance(supplied, dict) and item["key"] in supplied:
+        verdict = successor_certificates.validate(policy, reply, item, row)
+        return {**row, "supplied": verdict, "is_supplied_installed": supplied[item["key"]] is True}
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
     verdict = successor_certificates.validate(policy, reply, item, row)

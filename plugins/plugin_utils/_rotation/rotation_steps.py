@@ -42,7 +42,7 @@ def switch(state: RotationState, modules: Modules) -> None:
             progress.is_confirmed = False
             progress.is_replaced |= row["key"] in activated
             progress.outcome = "rotated" if state.check_mode else ""
-    _record_certificates(state, modules, archive_items)
+    record_certificates(state, modules, archive_items)
 
 
 def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
@@ -68,7 +68,7 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
     return state.items.list_archive_items(new_algorithms)
 
 
-def _record_certificates(state: RotationState, modules: Modules, items: Sequence[Any]) -> None:
+def record_certificates(state: RotationState, modules: Modules, items: Sequence[Any]) -> None:
     """Add the new certificates to the archive records. A failure does not keep the services from the new key."""
     active = state.list_open(item["key"] for item in items)
     if len(active) != len(items):

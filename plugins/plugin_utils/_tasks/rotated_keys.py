@@ -61,6 +61,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     rotation_steps,
     rotation_survey,
     shared_switches,
+    supplied_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
@@ -225,6 +226,7 @@ def _execute(state: RotationState, modules: _Modules, peers: Peers, is_repeated:
     if state.check_mode:
         rotation_predictions.stop_failing_keys(state, modules)
     rotation_steps.discard(state, modules)  # 3
+    supplied_certificates.install(state, modules)
     rotation_preparation.prepare(state, modules)  # 4
     _record_owners(state)
     shared_switches.agree(state, modules)
@@ -233,6 +235,7 @@ def _execute(state: RotationState, modules: _Modules, peers: Peers, is_repeated:
     if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
         _execute(state, modules, peers)  # a key whose earlier rotation is now finished is due again
+    supplied_certificates.remove_installed(state)
     rotation_steps.retire(state, modules)  # 6
 
 

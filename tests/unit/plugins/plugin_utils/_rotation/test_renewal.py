@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 from faults.outside import inspect_vault, key_id
-from issuers.authorities import authority
+from issuers.authorities import authority, create_csr, signed_by_openssl
 from plays import story
 from rotation.estate import TLS, Estate
 from rotation.job_place import ScheduledJob
@@ -592,3 +592,57 @@ def test_mistyped_paths_and_ids_are_refused_before_anything_changes(site):
     with pytest.raises(OptionError, match="Correct the ID"):
         site.rotate(item, key_ids=[read_id(item), "0" * 64])
     assert site.count_issued() == 1
+
+
+def buy_certificate(site, item, *options, csr=None):
+    """Save a CA's reply as the item's next certificate, and leave the site without an issuer."""
+    site.issuer = None
+    path = Path(item["certificate"] + ".next")
+    csr = csr or Path(item["request"]["path"]).read_text()
+    path.write_text(signed_by_openssl(site.estate.authority, csr, "-days", "90", *options))
+    return path, x509.load_pem_x509_certificate(path.read_bytes())
+
+
+@pytest.mark.system
+def test_a_bought_certificate_is_installed_for_a_reused_key_and_survives_a_rollback(site, advance):
+    item = site.item("www", reuse_key=True, reload=["web"])
+    service = site.start(item)
+    old_id, old = read_id(item), read_certificate(item)
+    site.issuer = None
+    advance(17)
+    assert f"as {item['certificate']}.next" in site.rotate(item)["msg"]
+
+    path, bought = buy_certificate(site, item)
+    assert list_outcomes(site.rotate(item, check_mode=True)) == {"www": "renewed"} and read_certificate(item) == old
+    site.reject_new(item)
+    assert site.rotate(item)["error_class"] == "ServiceError"
+    assert read_certificate(item) == old and path.exists()
+
+    site.rejected = lambda certificate: False
+    result = site.rotate(item)
+    assert list_outcomes(result) == {"www": "renewed"} and result["expires"] == read_expiry_times(item)
+    assert (read_id(item), service.served, path.exists()) == (old_id, [bought], False)
+    assert not site.rotate(item)["changed"]
+
+
+@pytest.mark.system
+def test_a_bought_certificate_is_archived_before_it_is_due_and_without_a_csr(site):
+    item = site.item("mail", usage="key_agreement", reuse_key=True)
+    site.provision(item)
+    path, bought = buy_certificate(site, item)
+    del item["request"]
+    assert list_outcomes(site.rotate(item)) == {"mail": "renewed"}
+    assert read_certificate(item) == bought and not path.exists()
+    assert not site.provision(item)["changed"], "the archive record has the certificate"
+
+
+def test_a_bought_certificate_of_another_key_is_not_installed(site, advance, tmp_path):
+    item = site.item("www", reuse_key=True)
+    site.provision(item)
+    old = read_certificate(item)
+    path, _bought = buy_certificate(site, item, csr=create_csr(tmp_path, "other"))
+    result = site.rotate(item)
+    assert not result.get("failed") and any(str(path) in warning for warning in result["warnings"])
+    advance(17)
+    assert site.rotate(item)["error_class"] == "CertificateRefused"
+    assert read_certificate(item) == old and path.exists()
