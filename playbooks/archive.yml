@@ -20,7 +20,7 @@
         - name: Archive
           ansible.builtin.include_role:
             name: keyops.lifecycle.archive
-          when: query('ansible.builtin.varnames', '^keyops_keys$') | length > 0 or keyops_disks is defined
+          when: query('ansible.builtin.varnames', '^keyops_(keys|disks)$') | length > 0
       rescue:
         - name: Keep the failure
           ansible.builtin.import_tasks: tasks/keep_failure.yml

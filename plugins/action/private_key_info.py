@@ -14,8 +14,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
@@ -45,7 +45,7 @@ class ActionModule(LifecycleAction):
             return run(task)
 
         # Credentials are not evaluated, because an auditor may not have them.
-        items = VariableScope(self._templar, self._variables).read_items(name, ("device", "retired"))
+        items = DiskVariable(self._templar, self._variables, name).read_without_credentials()
         validated, _warnings = validation.read({name: _options.DISKS["disks"]}, {name: items})
         declared_disks.validate(validated[name])
         return run(task, validated[name])

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     read_registered,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
@@ -124,9 +125,11 @@ class ActionModule(LifecycleAction):
             for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
                 if isinstance(item, Mapping) and "key" in item:
                     yield str(item["key"])
-            for item in evaluate(self._templar, variables, "keyops_disks") or ():
-                if isinstance(item, Mapping) and "device" in item:
-                    yield str(item["device"])
+            try:
+                disks = DiskVariable(self._templar, variables).read_without_credentials()
+            except OptionError:  # that host's own task reports it
+                continue
+            yield from (str(item["device"]) for item in disks if "device" in item)
 
     def _list_results(self, hosts: list[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
         for name, variables, own in iterate_host_variables(hosts, self._variables):

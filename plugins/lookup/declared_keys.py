@@ -24,6 +24,12 @@ options:
   default:
     description: The result for a host whose items need no placeholder, instead of its variable.
     type: raw
+  disks:
+    description:
+      - Return C(keyops_disks) instead, with a placeholder for each credential that is a template or is encrypted.
+      - A module with the option C(disks) evaluates such a credential only when it has to change a keyslot.
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -34,27 +40,33 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: The keys of each host. They contain the passphrases and PINs of the items.
+  description: The keys or disks of each host. They contain the passphrases and PINs of the items.
   type: list
   elements: list
 """
 
 from typing import Any
 
+from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 
 
 class LookupModule(LookupBase):
     """The lookup plugin ``declared_keys``."""
 
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[object]:
-        """Return a list with the keys of each host in ``terms``, or of the current host."""
+        """Return a list with the keys or disks of each host in ``terms``, or of the current host."""
         variables = variables or {}
         results = []
         for written in (read_host_variables(host, variables) for host in terms) if terms else [variables]:
+            if kwargs.get("disks"):
+                results.append(self._read_disks(written))
+                continue
             marked = fact_names.mark(self._templar, written)
             if marked is written and "default" in kwargs:
                 results.append(kwargs["default"])
@@ -62,3 +74,9 @@ class LookupModule(LookupBase):
                 templar = self._templar.copy_with_new_env(available_variables=marked)
                 results.append(templar.template(marked.get(fact_names.VARIABLE, [])))
         return results
+
+    def _read_disks(self, variables: dict[str, Any]) -> object:
+        try:
+            return DiskVariable(self._templar, variables).read()
+        except OptionError as error:
+            raise AnsibleLookupError(str(error)) from None

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -32,12 +33,18 @@ Metadata = dict[str, Any]
 
 _LUKS1_MAGIC = b"LUKS\xba\xbe\x00\x01"
 _LUKS2_MAGIC = b"LUKS\xba\xbe\x00\x02"
+_SECOND_MAGIC = b"SKUL\xba\xbe\x00\x02"
+#: The binary part of each copy of the header, and its fields (section 2.1).
+_BINARY_SIZE = 4096
+_SEQUENCE_ID = slice(16, 24)
+_CHECKSUM_ALGORITHM = slice(72, 104)
+_CHECKSUM = slice(448, 512)
 #: The limit for keyslots, and for tokens.
 _MAX_ENTRIES = 32
 #: The bytes of JSON that one slot and its token need, rounded up.
 _ENTRY_SIZE = 500
 #: Without locks, cryptsetup does not repair a damaged copy of the header.
-_READ_ONLY = "--disable-locks"
+READ_ONLY = "--disable-locks"
 _TAGS = ("UUID", "PARTUUID", "LABEL", "PARTLABEL")
 _OCTAL_ESCAPE = re.compile(r"\\0?([0-1][0-7]{2})")
 #: The characters that udev escapes in the name of a link.
@@ -83,7 +90,7 @@ def inspect(device: str) -> Volume:
 
 def read_metadata(path: str) -> Metadata:
     """Return the JSON area of a LUKS2 header, or raise DiskError."""
-    dump = cryptsetup.run("luksDump", _READ_ONLY, "--dump-json-metadata", path)
+    dump = cryptsetup.run("luksDump", READ_ONLY, "--dump-json-metadata", path)
     metadata: Metadata = json.loads(dump.stdout)
     return metadata
 
@@ -103,9 +110,13 @@ def _read_volume(device: str, descriptor: int) -> Volume:
         )
         return _describe_problem(device, "luks1", problem)
 
-    uuid = cryptsetup.run("luksUUID", _READ_ONLY, resolve(device), accepted=(0, 1))
+    uuid = cryptsetup.run("luksUUID", READ_ONLY, resolve(device), accepted=(0, 1))
     if uuid.returncode:
-        remedy = offer("Name the encrypted device, not the mapping or the file system in it", "correct")
+        remedy = offer(
+            "Name the encrypted device, not the mapping or the file system in it; if its header is detached, name the "
+            "header's file or device",
+            "correct",
+        )
         problem = (
             f"it has no LUKS header. {remedy}. If the header was overwritten, no key opens the volume: copy the data "
             "while it is still open, or run cryptsetup luksHeaderRestore"
@@ -125,8 +136,27 @@ def _read_volume(device: str, descriptor: int) -> Volume:
         digest=canonical.hash_bytes(" ".join(sorted(digests)).encode()),
         slots=_list_slots(metadata, descriptor),
         has_room=_has_room(metadata),
-        needs_repair=magic != _LUKS2_MAGIC,
+        needs_repair=not _has_two_copies(metadata, descriptor),
     )
+
+
+def _has_two_copies(metadata: Metadata, descriptor: int) -> bool:
+    """Return whether both copies of the header are intact and equally recent. cryptsetup silently uses either."""
+    size = _BINARY_SIZE + int(metadata["config"]["json_size"])
+    first = _read_uncached(descriptor, 0, size)
+    second = _read_uncached(descriptor, size, size)
+    if first[_SEQUENCE_ID] != second[_SEQUENCE_ID]:
+        return False
+    return _is_intact(first, _LUKS2_MAGIC) and _is_intact(second, _SECOND_MAGIC)
+
+
+def _is_intact(copy: bytes, magic: bytes) -> bool:
+    algorithm = copy[_CHECKSUM_ALGORITHM].partition(b"\0")[0].decode(errors="replace")
+    if not copy.startswith(magic) or algorithm not in hashlib.algorithms_available:
+        return False
+    hashed = bytearray(copy)
+    hashed[_CHECKSUM] = bytes(len(copy[_CHECKSUM]))
+    return copy[_CHECKSUM].startswith(hashlib.new(algorithm, hashed).digest())
 
 
 def _list_slots(metadata: Metadata, descriptor: int) -> list[Slot]:

@@ -139,7 +139,7 @@ def _read_credential(item: DiskItem) -> str | bytes:
 
 
 def _opens(device: str, number: int, secret: str | bytes) -> bool:
-    options = ("--test-passphrase", *_NO_TOKENS, "--key-slot", str(number), "--key-file", secret)
+    options = ("--test-passphrase", headers.READ_ONLY, *_NO_TOKENS, "--key-slot", str(number), "--key-file", secret)
     tested = cryptsetup.run("open", *options, headers.resolve(device), accepted=(0, _WRONG_KEY))
     return tested.returncode == 0
 

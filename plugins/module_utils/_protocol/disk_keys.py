@@ -73,7 +73,7 @@ class Volume(TypedDict):
     digest: str  # the SHA-256 of the volume key's digest
     slots: list[Slot]
     has_room: bool  # for another slot
-    needs_repair: bool  # only the second copy of the header is left
+    needs_repair: bool  # one of the two copies of the header is damaged or outdated
 
 
 class NewKey(TypedDict):

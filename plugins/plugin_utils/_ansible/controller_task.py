@@ -40,6 +40,7 @@ class ControllerTask(Generic[OptionsT_co]):
         hosts: The names of all hosts in the inventory.
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
+        read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
@@ -63,6 +64,7 @@ class ControllerTask(Generic[OptionsT_co]):
     hosts: Sequence[str] = ()
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
+    read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

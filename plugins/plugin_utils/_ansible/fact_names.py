@@ -11,14 +11,16 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import Names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import (
+    NOT_SEARCHED,
+    VariableScope,
+)
 
 VARIABLE = "keyops_keys"
 #: Host names and addresses. Never the environment, which may hold secrets.
@@ -26,9 +28,6 @@ SUBSETS = ["!all", "!min", "platform", "network"]
 
 _FACTS = "ansible_facts"
 _PREFIX = "ansible_"
-_IDENTIFIER = re.compile(r"\w+")
-#: Large variables in which the user writes no template.
-_NOT_SEARCHED = frozenset((_FACTS, "groups", "hostvars", "vars"))
 #: A dictionary with one of these options is an item, or a part that is combined into one.
 _ITEM_OPTIONS = ("key", "purpose", "usage", "request")
 #: The options without which short_form.py cannot convert ``names``.
@@ -80,7 +79,6 @@ class _Rewriter:
     """Replaces the names that lack facts, in ``keyops_keys`` and in the variables from which that list is built."""
 
     def __init__(self, templar: Any, variables: Mapping[str, Any], replace: _Replace) -> None:
-        self._templar = templar.copy_with_new_env(available_variables=variables)
         self._variables = variables
         self._scope = VariableScope(templar, variables)
         self._replace = replace
@@ -94,7 +92,7 @@ class _Rewriter:
         return {**self._variables, **self._rewritten} if self._rewritten else self._variables
 
     def _visit(self, name: str, is_request: bool) -> None:
-        if name in self._visited or name in _NOT_SEARCHED or name not in self._variables:
+        if name in self._visited or name in NOT_SEARCHED or name not in self._variables:
             return
         self._visited.add(name)
         before = self._replacements
@@ -106,7 +104,7 @@ class _Rewriter:
         if isinstance(value, list):
             return [self._rewrite(member, is_request) for member in value]
         if not isinstance(value, Mapping):
-            for name in self._list_identifiers(value):
+            for name in self._scope.list_identifiers(value):
                 self._visit(name, is_request)
             return value
         if not is_request and not any(option in value for option in _ITEM_OPTIONS):
@@ -126,9 +124,9 @@ class _Rewriter:
         names: set[str] = set()
         pending = [template]
         while pending:
-            found = set(self._list_identifiers(pending.pop())) - names
+            found = set(self._scope.list_identifiers(pending.pop())) - names
             names |= found
-            pending += [self._variables[name] for name in found - _NOT_SEARCHED if name in self._variables]
+            pending += [self._variables[name] for name in found - NOT_SEARCHED if name in self._variables]
         if _FACTS not in names and not any(name.startswith(_PREFIX) and name not in self._variables for name in names):
             return False
         try:
@@ -136,11 +134,3 @@ class _Rewriter:
         except OptionError:  # ``resolve`` reports any cause that remains with the facts
             return True
         return False
-
-    def _list_identifiers(self, value: object) -> Iterator[str]:
-        """Yield the words in a value's templates, which include the names of all variables that they use."""
-        if isinstance(value, (Mapping, list)):
-            for member in value.values() if isinstance(value, Mapping) else value:
-                yield from self._list_identifiers(member)
-        elif isinstance(value, str) and "{" in value and self._templar.is_template(value):
-            yield from _IDENTIFIER.findall(value)

@@ -72,6 +72,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     require_evaluated,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.guards import Guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -309,6 +310,7 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
+            read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             transport=self._transport,
             show=self._show,
             warn=self._warn,

@@ -11,7 +11,7 @@ the variable as it was written, and follows a plain ``{{ name }}`` itself.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -19,6 +19,10 @@ from ansible.errors import AnsibleError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 
+#: Large variables in which the user writes no template.
+NOT_SEARCHED = frozenset(("ansible_facts", "groups", "hostvars", "vars"))
+
+_IDENTIFIER = re.compile(r"\w+")
 _REFERENCE = re.compile(r"\{\{\s*(\w+)\s*\}\}")
 _UNDEFINED = re.compile(r"'\w+' is undefined|has no attribute '\w+'|undefined variable: \w+|variable '\w+' is not set")
 _FAILED_LOOKUP = re.compile(r"(?:lookup plugin '[\w.]+'|'[\w.]+' lookup).*")
@@ -36,16 +40,27 @@ class VariableScope:
         """Return a variable as ``expand`` does, or None if it is undefined."""
         return self.expand(self._variables.get(name), name)
 
-    def read_items(self, name: str, members: Collection[str]) -> list[dict[str, object]]:
-        """Return some members of each dictionary in a list, or raise OptionError. An undefined list is empty."""
+    def read_list(self, name: str) -> object:
+        """Return a list with each item as ``expand`` returns it, or any other value. An undefined list is empty."""
         items = self._follow_references(self._variables.get(name))
         if not isinstance(items, list):
             items = self.expand(items, name) or []
         if not isinstance(items, list):
-            raise OptionError(f"{name}: it must be a list")
-        selected = []
+            return items
+        expanded = []
         for written in items:
             item = self.expand(written, name)
+            if item is not None or written is None:  # otherwise it is ``omit``
+                expanded.append(item)
+        return expanded
+
+    def read_items(self, name: str, members: Collection[str]) -> list[dict[str, object]]:
+        """Return some members of each dictionary in a list, or raise OptionError. An undefined list is empty."""
+        items = self.read_list(name)
+        if not isinstance(items, list):
+            raise OptionError(f"{name}: it must be a list")
+        selected = []
+        for item in items:
             if not isinstance(item, Mapping):
                 raise OptionError(f"{name}: each item must be a dictionary")
             selected.append(self.evaluate({member: item[member] for member in members if member in item}, name))
@@ -73,6 +88,18 @@ class VariableScope:
         if isinstance(value, list):
             return [self.evaluate_fully(inner, name) for inner in value]
         return value
+
+    def is_template(self, text: str) -> bool:
+        """Return whether a text has to be evaluated."""
+        return "{" in text and bool(self._templar.is_template(text))
+
+    def list_identifiers(self, value: object) -> Iterator[str]:
+        """Yield the words in a value's templates, which include the names of all variables that they use."""
+        if isinstance(value, (Mapping, list)):
+            for member in value.values() if isinstance(value, Mapping) else value:
+                yield from self.list_identifiers(member)
+        elif isinstance(value, str) and self.is_template(value):
+            yield from _IDENTIFIER.findall(value)
 
     def _evaluate_member(self, member: str, value: object, name: str) -> dict[str, object]:
         """Return ``{member: value}`` evaluated, or an empty dictionary if the value is ``omit``."""

@@ -15,7 +15,7 @@ matches:
    archive, or if the policy forbids archiving it. If the vault has an archive of a key that turns out to sign, that is
    an alarm. A token that merely permits every operation does not show that the key signs.
 3. A key is already archived if the archive in the host's receipt has the same owner, usage and groups, and all
-   certificates.
+   certificates. For a key that cannot be sealed again, only the agents' keys are compared, not their certificates.
 4. If this host's archive only lacks a certificate, it gets a new revision, and the key is not sealed again.
 5. A key is refused if it would have to be archived again, and its token no longer wraps it.
 6. An ML-KEM key is refused if a quorum of its new shares would lack the post-quantum layer.
@@ -33,12 +33,14 @@ from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign, is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -73,6 +75,9 @@ SIGNING_REFUSALS = frozenset(
         _errors.FrozenRefused,
     )
 )
+
+#: Returns what is compared of an agent, given the archive's PKCS#11 wrapping mechanism, if any.
+_Identify = Callable[["RecoveryAgent | RecordedAgent", str], "tuple[str | bytes, ...]"]
 
 
 class ExistingKeyFacts(TypedDict):
@@ -388,7 +393,7 @@ def _build_not_wrappable_refusal(reason: str, archives: Sequence[Record], spec: 
     new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
     if new_groups:
         remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
-    elif _normalize_groups(latest.groups, latest.wrapping) != _normalize_groups(spec.groups, latest.wrapping):
+    elif not _has_groups(latest, spec.groups, _list_key_ids):
         remedy = (
             "To change the agents of a group, run the playbook agents, which hands the archive over; until then, only "
             f"the former agents can recover it. For another change, {recover}"
@@ -411,30 +416,37 @@ def _list_differences(archive: Record, desired: ArchiveDecision, spec: ArchiveSp
         differences.append("usage")
     if not set(archive.certificates).issuperset(desired.certificates):
         differences.append("certificates")
-    if _normalize_groups(archive.groups, archive.wrapping) != _normalize_groups(spec.groups, archive.wrapping):
+    can_seal_again = not (is_disk(desired.row["key"]) or desired.row["stays_inside"])
+    if not _has_groups(archive, spec.groups, _list_certificates if can_seal_again else _list_key_ids):
         differences.append("recovery_groups")
     return tuple(differences)
 
 
-def _normalize_groups(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
-    """Return recovery groups as sorted (name, threshold, agents) tuples, to compare stored with configured groups.
+def _has_groups(archive: Record, groups: Iterable[RecoveryGroup], identify: _Identify) -> bool:
+    """Return whether an archive's groups have these names, thresholds and agents, in any order."""
 
-    Args:
-        wrapping: The key's PKCS#11 wrapping mechanism, if any. Only then are agents' wrapping certificates compared.
-    """
-    normalized: list[tuple[object, ...]] = []
-    for group in groups:
-        agents = sorted(_normalize_agent(agent, wrapping) for agent in group.agents)
-        normalized.append((group.name, group.threshold, agents))
-    return sorted(normalized)
+    def normalize(group: RecoveryGroup | RecordedGroup) -> tuple[object, ...]:
+        agents = sorted(identify(agent, archive.wrapping) for agent in group.agents)
+        return (group.name, group.threshold, agents)
+
+    return sorted(map(normalize, archive.groups)) == sorted(map(normalize, groups))
 
 
-def _normalize_agent(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
-    """Return a recovery agent's name and certificates as a tuple, for comparison.
+def _list_certificates(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
+    """Identify an agent by name and certificates. The wrapping certificate counts only for a key from a token."""
+    wrapping_certificate = agent.wrapping_certificate if wrapping else b""
+    return (agent.name, agent.encryption_certificate, agent.signing_certificate, wrapping_certificate)
 
-    The agent's key-wrapping certificate is included only if ``wrapping`` is set, as it is for a key from a token.
-    """
-    identity = (agent.name, agent.encryption_certificate, agent.signing_certificate)
-    if wrapping:
-        return (*identity, agent.wrapping_certificate)
-    return identity
+
+def _list_key_ids(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
+    """Identify an agent by keys, as a recovery and a handover do."""
+    wrapping_certificate = agent.wrapping_certificate if wrapping else b""
+    return (agent.agent_id, _read_key_id(agent.signing_certificate), _read_key_id(wrapping_certificate))
+
+
+def _read_key_id(certificate: bytes) -> str:
+    """Return a certificate's key ID, or an empty string: nothing authenticates a record's certificates."""
+    try:
+        return key_id_of_certificate(certificate)
+    except _errors.FormatError:
+        return ""

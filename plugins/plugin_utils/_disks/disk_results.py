@@ -113,7 +113,7 @@ def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
         pending = f", although {disk.reason}" if disk.reason else ""
         yield f"not checked, because the device is absent{pending}. If it is gone, set retired: true in keyops_disks"
     if disk.volume["needs_repair"]:
-        yield f"the first copy of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
+        yield f"one of the two copies of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
     for slot in state.list_unrecorded_slots(disk):
         yield _explain_unrecorded(device, slot, slot["key_id"] in state.exposed_ids)
 

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     declared_disks,
     disk_archives,
+    disk_credentials,
     disk_plans,
     disk_results,
     slot_changes,
@@ -70,6 +71,9 @@ def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -
     facts, warnings = _read_key_facts(task, disks, rotation)
     disk_plans.plan(disks, facts, rotation or Rotation())  # 2
     present = [disk for disk in disks if disk.volume["state"] == "luks2" and not disk.error]
+    for disk in present:
+        if disk.reason:
+            _require_credential(task, disk, "a new disk key cannot be enrolled")
     _refuse_stale_vault(task, state, present)
     warnings += _enrol(task, state, [disk for disk in present if disk.reason and not disk.error])
     _remove_old_slots(task, state, present)
@@ -161,6 +165,10 @@ def _archive(task: _Task, rows: Sequence[FactsRow], on_refusal: str = "fail") ->
     return result
 
 
+def _require_credential(task: _Task, disk: Disk, consequence: str) -> None:
+    disk_credentials.require(disk, consequence, task.read_disk_credential, task.warn)
+
+
 def _refuse_stale_vault(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> None:
     """Fail the disks that would lose a keyslot if the vault is stale, before any of them gets a new key."""
     affected = [disk for disk in disks if state.build_change(disk, keeps_current=not disk.reason)["obsolete"]]
@@ -222,7 +230,7 @@ def _remove_old_slots(task: _Task, state: HostDisks, disks: Sequence[Disk]) -> N
     for disk in disks:
         change = state.build_change(disk, keeps_current=True)
         if change["kept"] and change["obsolete"]:
-            disk_plans.require_credential(disk, "the keyslot of its previous disk key cannot be removed")
+            _require_credential(task, disk, "the keyslot of its previous disk key cannot be removed")
             obsolete[disk.item["device"]] = change["obsolete"]
     pending = [disk for disk in disks if disk.item["device"] in obsolete]
     if not pending:

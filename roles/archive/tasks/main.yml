@@ -21,7 +21,7 @@
   always:
     - name: Check and enrol the disk keys
       keyops.lifecycle.disk_keys:
-        disks: "{{ keyops_disks }}"
+        disks: "{{ __keyops_disks }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
@@ -29,7 +29,7 @@
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: __keyops_archived_disks
-      when: keyops_disks != []
+      when: __keyops_disks != []
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

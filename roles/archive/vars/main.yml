@@ -4,3 +4,5 @@
 ---
 # keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+# keyops_disks without evaluating its credentials. Tasks read only this variable.
+__keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"

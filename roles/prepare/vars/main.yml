@@ -29,7 +29,9 @@ __keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_fac
 __keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
 # Debian's package cryptsetup would also change how the host boots.
 __keyops_cryptsetup: "{{ 'cryptsetup-bin' if ansible_facts.pkg_mgr == 'apt' else 'cryptsetup' }}"
-__keyops_disk_packages: "{{ [__keyops_cryptsetup] if keyops_disks else [] }}"
+# keyops_disks without evaluating its credentials. Tasks read only this variable.
+__keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"
+__keyops_disk_packages: "{{ [__keyops_cryptsetup] if __keyops_disks else [] }}"
 __keyops_token_venv: "{{ keyops_token_python | dirname | dirname }}"
 __keyops_wheels_on_host: "{{ __keyops_token_venv }}/wheels"
 

@@ -5,7 +5,7 @@
 - name: Generate, archive and certify the keys
   keyops.lifecycle.provisioned_keys:
     keys: "{{ __keyops_wanted }}"
-    disks: "{{ keyops_disks }}"
+    disks: "{{ __keyops_disks }}"
     issuer: "{{ keyops_issuer }}"
     notifies: "{{ keyops_rotation_notify is defined }}"
     ahead: "{{ keyops_rotate_ahead }}"
@@ -20,4 +20,4 @@
   register: __keyops_provisioned
   # A lost key fails the host at the end of rest.yml, where the message is not buried in the results.
   failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
-  when: __keyops_keys != [] or keyops_disks != []  # the module refuses a value that is not a list
+  when: __keyops_keys != [] or __keyops_disks != []  # the module refuses a value that is not a list

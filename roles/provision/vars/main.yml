@@ -4,6 +4,8 @@
 ---
 # keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+# keyops_disks without evaluating its credentials. Tasks read only this variable.
+__keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"
 __keyops_wanted: >-
   {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else __keyops_keys }}
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
@@ -11,7 +13,7 @@ __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | list) | max }}"
 # Whether the keys themselves need further tasks, and not only their services.
 __keyops_is_unfinished: >-
-  {{ (__keyops_provisioned is skipped and (__keyops_keys != [] or keyops_disks != [] or keyops_tokens != []))
+  {{ (__keyops_provisioned is skipped and (__keyops_keys != [] or __keyops_disks != [] or keyops_tokens != []))
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
      or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.unchecked_cas is defined }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"

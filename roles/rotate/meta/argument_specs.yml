@@ -49,7 +49,8 @@ argument_specs:
         type: list
         elements: dict
         default: []
-      keyops_disks:
+      __keyops_disks:  # under its own name, Ansible would evaluate every credential
+        aliases: [keyops_disks]
         description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
         type: list
         elements: dict

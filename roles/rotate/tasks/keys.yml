@@ -5,7 +5,7 @@
 - name: Rotate the keys that are due
   keyops.lifecycle.rotated_keys:
     keys: "{{ __keyops_keys }}"
-    disks: "{{ keyops_disks }}"
+    disks: "{{ __keyops_disks }}"
     issuer: "{{ keyops_issuer or omit }}"
     only: "{{ keyops_rotate_only }}"
     key_ids: "{{ keyops_rotate_key_ids }}"

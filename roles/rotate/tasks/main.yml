@@ -15,7 +15,7 @@
   vars:
     __keyops_previous: {}
   # The vault may know keys that the inventory lacks.
-  when: __keyops_keys != [] or keyops_disks != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+  when: __keyops_keys != [] or __keyops_disks != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
 
 - name: Run the steps that require further tasks
   ansible.builtin.include_tasks: rest.yml

@@ -4,6 +4,8 @@
 ---
 # keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+# keyops_disks without evaluating its credentials. Tasks read only this variable.
+__keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"
 __keyops_requests: "{{ keyops_rotation.progress.requests | default({'resumes': false, 'served': []}) }}"
 __keyops_needs_pass: "{{ keyops_rotation.progress.needs_pass | default(false) }}"
 __keyops_renews_crls: "{{ keyops_rotation.progress.crls | default(false) }}"

@@ -32,6 +32,10 @@ def test_templates_use_the_lookup() -> None:
     }
 
 
+def test_no_template_evaluates_the_credentials_of_disks() -> None:
+    assert not find_files(r"(?m)(?:\{\{|when:|^ +or ).*\bkeyops_disks\b")
+
+
 def test_no_variable_holds_all_variables_of_hosts() -> None:
     """Before ansible-core 2.19, that evaluates each of them."""
     assert not find_files(r"map\('extract', hostvars\)(?: \| list)? \}\}")
@@ -49,5 +53,8 @@ def test_argument_specs_list_it_only_as_an_alias(path: Path) -> None:
         assert options["__keyops_policy"].pop("aliases") == ["keyops_policy"]
     if "__keyops_keys" in options:
         assert options["__keyops_keys"].pop("aliases") == ["keyops_keys"]
+    assert "keyops_disks" not in options
+    if "__keyops_disks" in options:
+        assert options["__keyops_disks"].pop("aliases") == ["keyops_disks"]
     schema = importlib.resources.files("ansiblelint") / "schemas/role-arg-spec.json"
     jsonschema.validate(content, json.loads(schema.read_text()))

@@ -20,6 +20,7 @@ from simulation import history
 from simulation.faults import Fault
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
@@ -181,6 +182,35 @@ def test_damage_to_the_header_is_noticed(server):
     luks_images.overwrite(server.image, 0, 1 << 20)
     server.refuse("no LUKS header")
     assert server.note.state == "stale"
+
+
+@pytest.mark.system
+def test_renewed_agents_need_no_new_disk_key(server):
+    key_id = server.note.key_id
+    del server.item["passphrase"]
+    for agent in server.world.office.list_current():
+        agent.renew()
+    assert not server.succeed("rotate").changed
+    assert server.note.key_id == key_id
+
+
+@pytest.mark.full
+def test_the_documented_reencryption_revokes_a_disk_key(server):
+    pages = ("reference/compromise.md", "reference/disks.md", "how-to/disk-does-not-unlock.md")
+    text = "".join((COLLECTION / "docs" / page).read_text() for page in pages)
+    [command] = set(re.findall("`cryptsetup (reencrypt[^`]*)`", text))
+    exposed = server.read_key()
+    before = luks_images.read_metadata(server.image)["digests"]
+
+    arguments = [{"N": 0, "DEVICE": server.image}.get(word, word) for word in command.split()]
+    cryptsetup(*arguments, *FAST, "--force-offline-reencrypt", "--disable-locks", stdin=PASSPHRASE + "\n")
+    [digest] = luks_images.read_metadata(server.image)["digests"].values()
+    assert digest["digest"] != before["0"]["digest"]
+    assert len(luks_images.list_slots(server.image)) == 1
+
+    server.succeed()
+    assert not luks_images.opens(server.image, exposed)
+    assert luks_images.opens(server.image, server.read_key())
 
 
 def test_an_absent_device_is_not_checked_until_it_is_retired(server):

@@ -122,8 +122,8 @@ class _Templar:
     """The part of Ansible's Templar that the collection uses."""
 
     def copy_with_new_env(self, available_variables: dict) -> SimpleNamespace:
-        evaluate = Variables(available_variables).evaluate
-        return SimpleNamespace(template=evaluate, is_template=lambda text: isinstance(text, Template))
+        template = Variables(available_variables).template
+        return SimpleNamespace(template=template, is_template=lambda text: isinstance(text, Template))
 
 
 def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _variables: dict) -> dict:

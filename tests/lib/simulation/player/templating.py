@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 import jinja2
+from ansible.errors import AnsibleUndefinedVariable
 from ansible.module_utils.parsing.convert_bool import boolean
 from jinja2.nativetypes import NativeEnvironment
 
@@ -77,6 +78,13 @@ class Variables(Mapping):
         if isinstance(value, _TemplatedList):
             return [self.evaluate(member) for member in value]
         return value
+
+    def template(self, value: object) -> object:
+        """Evaluate a value as Ansible's templar does for an action, which may pass a dictionary of its own."""
+        try:
+            return self.evaluate(_TemplatedDict(value) if isinstance(value, dict) else value)
+        except jinja2.UndefinedError as error:
+            raise AnsibleUndefinedVariable(str(error)) from None
 
     def are_true(self, conditions: object) -> bool:
         """Evaluate the value of a keyword such as ``when``: one condition or a list."""

@@ -6,9 +6,20 @@
 
 from __future__ import annotations
 
-import pytest
+import datetime
+from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+    Record,
+    RecordedAgent,
+    RecordedGroup,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
     ArchiveSpec,
     decide,
@@ -88,6 +99,35 @@ def test_each_rule(facts: dict, vault: KeysInVault, terms: ArchiveSpec, expected
     (decision,) = decide([row(**facts)], {KEY: (b"old",)}, vault, terms)
     refusal = decision.refusal["class"] if decision.refusal else None
     assert (decision.state, refusal, decision.is_alarm) == expected
+
+
+def certify(key: Ed25519PrivateKey) -> bytes:
+    name = x509.Name.from_rfc4514_string("CN=anna")
+    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.timezone.utc) for year in (2026, 2027))
+    builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number(), start, end)
+    return builder.sign(key, None).public_bytes(Encoding.DER)
+
+
+@pytest.mark.parametrize(
+    ("facts", "after_renewal", "after_new_key"),
+    [
+        ({}, "seal", "seal"),
+        ({"key": "luks:3f6c1a52-8f0e-4d5b-9c57-0b6a1e2d7c44"}, "archived", "seal"),
+        ({"stays_inside": "as it is"}, "archived", "refused"),
+    ],
+)
+def test_renewed_agents_matter_only_if_a_key_can_be_sealed(facts: dict, after_renewal: str, after_new_key: str) -> None:
+    signing_key = Ed25519PrivateKey.generate()
+    recorded = RecordedAgent("anna", "1" * 64, b"old", certify(signing_key))
+    vault = known(replace(ARCHIVE, groups=(RecordedGroup("office", 1, "", (recorded,)),)))
+    renewed = RecoveryAgent("anna", "1" * 64, "", b"new", certify(signing_key))
+    for agent, expected in (
+        (renewed, after_renewal),
+        (replace(renewed, agent_id="2" * 64), after_new_key),
+        (replace(renewed, signing_certificate=certify(Ed25519PrivateKey.generate())), after_new_key),
+    ):
+        terms = ArchiveSpec("anna", (RecoveryGroup("office", 1, (agent,)),))
+        assert decide([row(**facts)], {KEY: (b"old",)}, vault, terms)[0].state == expected
 
 
 def test_a_new_certificate_makes_a_new_revision() -> None:
