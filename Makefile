@@ -112,7 +112,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(MAKE) --output-sync=target $(installed) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
-		repetitions simulate systemd systemd-unlock hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
+		repetitions simulate systemd systemd-unlock starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
 
 .PHONY: repetitions
 repetitions: setup
@@ -128,6 +128,11 @@ systemd: ## Let a timer renew nginx's certificate under real systemd, in an emul
 systemd-unlock: setup ## Type a recovered disk key at systemd's prompt while an emulated machine boots (root)
 	$(step) "systemd: a recovered disk key unlocks a volume during boot"
 	@$(run) tests/tools/stage systemd-unlock pytest tests/systemd/test_unlock.py
+
+.PHONY: starttls
+starttls: setup ## Verify certificates with STARTTLS against Debian's Postfix, Dovecot and PostgreSQL, without installing them (root)
+	$(step) "starttls: Postfix, Dovecot and PostgreSQL on loopback"
+	@$(run) tests/tools/stage starttls pytest tests/servers/test_starttls.py
 
 .PHONY: coverage
 coverage: newest-environment ## Report the branch coverage of plugins/ by the unit tests; the pages are in .build/coverage/

@@ -64,6 +64,11 @@ options:
           server_name:
             description: The name to ask for (SNI). The default is the first DNS name of the certificate.
             type: str
+          starttls:
+            description: The protocol in which to ask the service to switch to TLS. By default, TLS starts at once.
+            type: str
+            choices: [smtp, imap, postgres]
+            version_added: 1.2.0
           command:
             description: >-
               A program and its arguments, which must exit with status 0. It gets the paths of the key and the

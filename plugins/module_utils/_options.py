@@ -381,6 +381,7 @@ SERVED_KEYS: ArgumentSpec = {
                     "port": {"type": "int"},
                     "address": {"type": "str"},
                     "server_name": {"type": "str"},
+                    "starttls": {"type": "str", "choices": ["smtp", "imap", "postgres"]},
                     "command": {"type": "list", "elements": "str"},
                     "timeout": {"type": "int", "default": 30},
                 },

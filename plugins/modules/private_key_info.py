@@ -145,7 +145,8 @@ options:
         default: false
       propose:
         description:
-          - Whether to return RV(proposals). Java's default password C(changeit) is then tried, too.
+          - Whether to return RV(proposals). Java's default password C(changeit) and the empty one are then
+            tried, too.
         type: bool
         default: false
       near_keys:

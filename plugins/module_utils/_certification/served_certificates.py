@@ -39,7 +39,9 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
     server_name = verify["server_name"] or _choose_server_name(tls_probe.list_dns_names(leaf))
     problem = None
     for seconds in _schedule_attempts(verify["timeout"]):
-        problem = tls_probe.find_problem(verify["address"], verify["port"], server_name, leaf, seconds)
+        problem = tls_probe.find_problem(
+            verify["address"], verify["port"], server_name, leaf, seconds, verify["starttls"]
+        )
         if problem is None:
             break
     return problem

@@ -6,9 +6,9 @@
 The bytes are compared, so neither chain nor name is verified. No application data is sent, so old protocol versions and
 weak ciphers are accepted. A certificate counts only if the server went on with a valid handshake.
 
-These need ``verify.command`` instead: STARTTLS, the PROXY protocol, QUIC and DTLS, an algorithm that the host's OpenSSL
-lacks, and the less preferred of two certificates for one name on a server without TLS 1.2. Python cannot choose the
-signature algorithms of TLS 1.3.
+These need ``verify.command`` instead: STARTTLS in a protocol that starttls.py lacks, the PROXY protocol, QUIC and DTLS,
+an algorithm that the host's OpenSSL lacks, and the less preferred of two certificates for one name on a server without
+TLS 1.2. Python cannot choose the signature algorithms of TLS 1.3.
 """
 
 from __future__ import annotations
@@ -18,14 +18,17 @@ import ssl
 import time
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import starttls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 
 _LOOPBACK = ("127.0.0.1", "::1")
-#: The limits for one handshake. The lower one lets the last attempt before a deadline find the real cause.
+#: The limits for one connection. The lower one lets the last attempt before a deadline find the real cause.
 _MIN_SECONDS = 1.0
 _MAX_SECONDS = 10.0
 _MAX_HANDSHAKE_SIZE = 1_000_000
+#: Files are replaced by renaming, and a bind mount of a file stays with the old inode.
+_CONTAINER_HINT = "if the files are mounted singly into a container, it keeps the old ones, so mount their directory"
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
 _DNS_NAME = 0x82
@@ -52,15 +55,20 @@ def list_dns_names(certificate: bytes) -> list[str]:
     return [name.body.decode("ascii", "replace") for name in names if name.tag == _DNS_NAME]
 
 
-def find_problem(address: str | None, port: int, server_name: str | None, leaf: bytes, seconds: float) -> str | None:
-    """Return None if the server presents ``leaf``, or else the reason. One loopback address suffices by default."""
+def find_problem(
+    address: str | None, port: int, server_name: str | None, leaf: bytes, seconds: float, protocol: str | None = None
+) -> str | None:
+    """Return None if the server presents ``leaf``, or else the reason. One loopback address suffices by default.
+
+    ``protocol`` is the option ``verify.starttls``.
+    """
     addresses = [address] if address else _LOOPBACK
     seconds_each = min(max(seconds / len(addresses), _MIN_SECONDS), _MAX_SECONDS)
     unconnected = []
     problems = []
     for host in addresses:
         try:
-            problem = _compare(host, port, server_name, leaf, seconds_each)
+            problem = _compare(host, port, server_name, leaf, seconds_each, protocol)
         except _ConnectionFailed as error:
             unconnected.append(f"{host} port {port} accepts no connection ({error})")
             continue
@@ -92,11 +100,19 @@ class _ConnectionFailed(OSError):
     """No TCP connection was established."""
 
 
-def _compare(host: str, port: int, server_name: str | None, leaf: bytes, seconds: float) -> str | None:
+class _NegotiationFailed(OSError):
+    """The server did not agree to switch the connection to TLS."""
+
+
+def _compare(
+    host: str, port: int, server_name: str | None, leaf: bytes, seconds: float, protocol: str | None
+) -> str | None:
     """Return None if one address serves ``leaf``, or else what it does instead. Raise _ConnectionFailed if nothing."""
     with _connect(host, port, seconds) as connection:
         try:
-            served = _fetch_certificate(connection, server_name, _ANY_KEY, seconds)
+            served = _fetch_certificate(connection, server_name, _ANY_KEY, seconds, protocol)
+        except _NegotiationFailed as error:
+            return f"does not start TLS with starttls: {protocol} ({error})"
         except OSError as error:
             return f"completes no TLS handshake ({_describe_error(error)})"
     if served == leaf:
@@ -107,19 +123,19 @@ def _compare(host: str, port: int, server_name: str | None, leaf: bytes, seconds
         problem = f"serves another certificate{asked} ({_describe_certificate(served)})"
         suites = _choose_cipher_suites(leaf)
         if suites == _choose_cipher_suites(served):
-            return problem
+            return f"{problem}; {_CONTAINER_HINT}"
     except FormatError:
         return f"serves another certificate{asked}, which is malformed"
 
     # The server may have an RSA and an ECDSA certificate for this name.
     try:
         with _connect(host, port, seconds) as connection:
-            served = _fetch_certificate(connection, server_name, suites, seconds)
+            served = _fetch_certificate(connection, server_name, suites, seconds, protocol)
         if served == leaf:
             return None
-        return f"serves another certificate{asked} ({_describe_certificate(served)})"
+        return f"serves another certificate{asked} ({_describe_certificate(served)}); {_CONTAINER_HINT}"
     except (OSError, FormatError):
-        return f"{problem}, and none of this key's type with TLS 1.2"
+        return f"{problem}, and none of this key's type with TLS 1.2; {_CONTAINER_HINT}"
 
 
 def _connect(host: str, port: int, seconds: float) -> socket.socket:
@@ -130,9 +146,14 @@ def _connect(host: str, port: int, seconds: float) -> socket.socket:
         raise _ConnectionFailed(_describe_error(error)) from error
 
 
-def _fetch_certificate(connection: socket.socket, server_name: str | None, suites: str, seconds: float) -> bytes:
+def _fetch_certificate(
+    connection: socket.socket, server_name: str | None, suites: str, seconds: float, protocol: str | None
+) -> bytes:
     """Perform a TLS handshake and return the server's DER certificate, or raise OSError."""
     deadline = time.monotonic() + seconds
+    if protocol:
+        _start_tls(connection, protocol, deadline)
+
     incoming = ssl.MemoryBIO()
     outgoing = ssl.MemoryBIO()
     tls = _build_context(suites).wrap_bio(incoming, outgoing, server_hostname=server_name)
@@ -155,6 +176,15 @@ def _fetch_certificate(connection: socket.socket, server_name: str | None, suite
 
     connection.sendall(outgoing.read())  # otherwise the server logs a failed handshake
     return tls.getpeercert(binary_form=True) or b""
+
+
+def _start_tls(connection: socket.socket, protocol: str, deadline: float) -> None:
+    """Ask the server to switch the connection to TLS, or raise _NegotiationFailed."""
+    try:
+        own_address = connection.getsockname()[0]
+        starttls.negotiate(protocol, lambda data: _exchange(connection, data, deadline), own_address)
+    except OSError as error:
+        raise _NegotiationFailed(_describe_error(error)) from error
 
 
 def _build_context(suites: str) -> ssl.SSLContext:

@@ -27,8 +27,8 @@ def check(verify: VerifyOption, has_certificate: bool) -> None:
         raise OptionError(f"verify.timeout: give a number of seconds from 1 to {_MAX_TIMEOUT}")
 
     if command is not None:
-        if verify["address"] is not None or verify["server_name"] is not None:
-            raise OptionError("verify: address and server_name apply only to port; remove them")
+        if verify["address"] is not None or verify["server_name"] is not None or verify["starttls"] is not None:
+            raise OptionError("verify: address, server_name and starttls apply only to port; remove them")
         if not command or not command[0] or any("\0" in argument for argument in command):
             raise OptionError("verify.command: give a list of a program and its arguments, without null characters")
     if port is not None:

@@ -34,6 +34,11 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
+#: keytool changes the file in place, so no copy of the key remains.
+CONVERSION_ADVICE = (
+    "a keystore with an empty password is unsupported; set one with keytool -storepasswd -storepass '' -keystore FILE, "
+    "and give it to the service and as passphrase"
+)
 #: The attribute with which Java marks a trustedCertEntry.
 _TRUSTED = "2.16.840.1.113894.746875.1.1"
 
@@ -68,10 +73,13 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
         KeyUnreadable: The keystore is damaged, or could not be rewritten without loss.
     """
     if not passphrase:
-        raise WrongPassphrase(
-            "it is a PKCS#12 keystore; give its password as passphrase. If it has none, re-export it with one"
-        )
-    decrypted = pkcs12_open.decrypt(content, passphrase)
+        raise WrongPassphrase(f"it is a PKCS#12 keystore; give its password as passphrase ({CONVERSION_ADVICE})")
+    try:
+        decrypted = pkcs12_open.decrypt(content, passphrase)
+    except WrongPassphrase as error:
+        if has_empty_password(content):
+            raise WrongPassphrase(CONVERSION_ADVICE) from error
+        raise
     contents = decrypted.contents
     if not contents.keys:
         raise KeyUnreadable("the keystore holds no private key, like a truststore; give another path as key")
@@ -99,6 +107,15 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
     alias = pkcs12_open.read_friendly_name(contents.key_attributes[0]) or "1"
     key = replace(key, facts=replace(key.facts, container="pkcs12"))
     return Keystore(key, alias, certificates, others, profile)
+
+
+def has_empty_password(content: bytes) -> bool:
+    """Return whether the empty password decrypts a keystore."""
+    try:
+        pkcs12_open.decrypt(content, "")
+    except KeyUnreadable:
+        return False
+    return True
 
 
 def _extract_chain(

@@ -83,6 +83,9 @@ def _read_key_spec(item: KeyItem, kind: StoreKind) -> KeySpec:
             raise OptionError("usage: is missing; a key with state: present needs it")
         check_can_generate(item["algorithm"] or DEFAULT_BY_USAGE[item["usage"]], item["usage"])
     _refuse_inapplicable_options(item, kind.capabilities)
+    if item["passphrase"] == "" and key_bundles.is_requested(item):
+        advice = key_bundles.import_keystores().CONVERSION_ADVICE
+        raise OptionError(f"passphrase: is empty; give one, or leave the option out for a PEM file ({advice})")
     check_new_passphrase(item["passphrase"])
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")

@@ -80,7 +80,7 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> Sear
     directories, missing_messages = _select_directories(options)
     passphrases = [entry["passphrase"] for entry in options["passphrases"]]
     if options.get("propose"):
-        passphrases.append(JAVA_PASSPHRASE)
+        passphrases += [JAVA_PASSPHRASE, ""]  # An empty password is recognized, to advise setting one.
 
     start = time.monotonic()
     deadline = start + options["max_seconds"]

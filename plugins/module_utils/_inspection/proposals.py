@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     ArchiveRefusal,
     KeyopsError,
+    KeyUnreadable,
     OptionError,
     WrongPassphrase,
 )
@@ -345,13 +346,27 @@ def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
             proposal.protection = "java_default"
         elif not found.key.encrypted:
             key_bundles.read_facts(content, None)
+        elif found.key.facts and _has_empty_passphrase(content):
+            return "an empty passphrase is unsupported; decrypt the file with openssl pkey -passin pass: -in FILE"
         else:
             _ask_for_passphrase(found, proposal)
     except WrongPassphrase:
+        keystores = key_bundles.import_keystores()
+        if found.key.container == "pkcs12" and keystores.has_empty_password(content):
+            return str(keystores.CONVERSION_ADVICE)
         _ask_for_passphrase(found, proposal)
     except KeyopsError as error:
         return str(error)
     return None
+
+
+def _has_empty_passphrase(content: bytes) -> bool:
+    """Return whether the empty passphrase decrypts a key in PEM or DER."""
+    try:
+        key_bundles.read_facts(content, "")
+    except KeyUnreadable:
+        return False
+    return True
 
 
 def _ask_for_passphrase(found: LocatedKey, proposal: _Proposal) -> None:

@@ -21,6 +21,7 @@ class VerifyOption(TypedDict):
     port: int | None
     address: str | None
     server_name: str | None
+    starttls: str | None
     command: list[str] | None
     timeout: int
 

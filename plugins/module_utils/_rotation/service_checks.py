@@ -94,7 +94,7 @@ def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings
     environment = {"KEYOPS_KEY": item["key"].partition("?")[0], "KEYOPS_CERTIFICATE": item["certificate"] or ""}
     problem = served_certificates.find_problem(verify, key.ders[0] if key.ders else None, environment)
     if problem and confirmation["is_stopped"]:
-        problem += ", although the services in reload and restart are stopped; name the service that uses this port"
+        problem += "; the services in reload and restart are stopped, so name the service that uses this port"
     if problem and is_first:
         warnings.append(
             f"{item['key']}: its first certificate is not served yet ({problem}). Configure the service to use it, or "

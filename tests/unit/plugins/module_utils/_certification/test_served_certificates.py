@@ -22,6 +22,7 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     command_probe,
     served_certificates,
+    starttls,
     tls_probe,
     verify_option,
 )
@@ -144,7 +145,8 @@ def server():
 
 
 def option(**given):
-    return {"port": None, "address": None, "server_name": None, "command": None, "timeout": 30, **given}
+    unset = dict.fromkeys(["port", "address", "server_name", "starttls", "command"])
+    return {**unset, "timeout": 30, **given}
 
 
 def build_context(*pairs: Pair, version: ssl.TLSVersion | None = None) -> ssl.SSLContext:
@@ -187,6 +189,7 @@ def run_script(script: str, **environment: str) -> str | None:
         ({"command": ["true", "a\0"]}, "verify.command"),
         ({"command": ["true"], "address": "::1"}, "only to port"),
         ({"command": ["true"], "server_name": "example.test"}, "only to port"),
+        ({"command": ["true"], "starttls": "smtp"}, "only to port"),
     ],
 )
 def test_an_invalid_option_is_refused(given, message) -> None:
@@ -214,6 +217,7 @@ def test_another_certificate_is_named(server, pairs, clock, name) -> None:
     server.listen(build_context(pairs[name]))
     problem = server.find_problem(pairs["new"], timeout=5)
     assert f"port {server.port} serves another certificate for www.example.test ({describe(pairs[name])})" in problem
+    assert "mounted singly into a container" in problem
     assert 4 <= clock.now <= 5
 
 
@@ -320,6 +324,100 @@ def test_a_server_that_never_finishes_cannot_stall_the_run(server, pairs, monkey
     monkeypatch.setattr(tls_probe, "_MAX_SECONDS", 0.1)
     server.listen(handle)
     assert "completes no TLS handshake (timed out)" in server.find_problem(pairs["new"], timeout=1)
+
+
+#: By protocol: a greeting, and each request with its answer.
+DIALOGUES = {
+    "smtp": [
+        b"220-mail.example.test\r\n220-\r\n220 ESMTP\r\n",
+        (b"EHLO [127.0.0.1]\r\n", b"250-mail.example.test\r\n250-STARTTLS\r\n250\r\n"),
+        (b"STARTTLS\r\n", b"220 Ready\r\n"),
+    ],
+    "imap": [b"* OK ready\r\n", (b"A STARTTLS\r\n", b"* CAPABILITY IMAP4rev1\r\nA ok Begin\r\n")],
+    "postgres": [b"", (b"\0\0\0\x08" + (80877103).to_bytes(4, "big"), b"S")],
+}
+
+
+@pytest.mark.parametrize("protocol", DIALOGUES)
+def test_starttls_precedes_every_handshake(server, pairs, protocol) -> None:
+    greeting, *steps = DIALOGUES[protocol]
+    context = build_context(pairs["new"], pairs["rsa"])
+
+    def handle(connection: socket.socket) -> None:
+        connection.sendall(greeting)
+        for request, answer in steps:
+            if connection.recv(65536) != request:
+                return
+            connection.sendall(answer)
+        context.wrap_socket(connection, server_side=True).close()
+
+    server.listen(handle)
+    assert server.find_problem(pairs["new"], starttls=protocol, timeout=0) is None
+    assert server.find_problem(pairs["rsa"], starttls=protocol, timeout=0) is None
+    assert describe(pairs["new"]) in server.find_problem(pairs["old"], starttls=protocol, timeout=0)
+
+
+def test_smtp_lines_may_arrive_in_pieces_over_ipv6() -> None:
+    answers = iter(b"220-a\r\n220 b\r\n250 c\n220 d\r\n")
+    sent = []
+
+    def exchange(data: bytes) -> bytes:
+        sent.append(data)
+        return bytes([next(answers)])
+
+    starttls.negotiate("smtp", exchange, "fe80::1%eth0")
+    assert b"".join(sent) == b"EHLO [IPv6:fe80::1]\r\nSTARTTLS\r\n"
+    assert next(answers, None) is None
+
+
+@pytest.mark.parametrize(
+    ("protocol", "answers", "reason"),
+    [
+        ("smtp", [b"554-No\r\n554 service\r\n"], "the greeting is '554-No'"),
+        ("smtp", [b"2200\x1b[2J\xff" + b"x" * 999 + b"\n"], f"the greeting is '2200?[2J?{'x' * 111}'"),
+        ("smtp", [b"220 a\r\n", b"502 No\r\n"], "the answer to EHLO is '502 No'"),
+        ("smtp", [b"220 a\r\n", b"250 a\r\n", b"454 No\r\n"], "the answer to STARTTLS is '454 No'"),
+        ("smtp", [b"220 a\r\n", b"250 a\r\n", b"220 a\r\nb"], "the server sent more data before the handshake"),
+        ("smtp", [b"220 a\r\n", b"250-a\r\n"], "the server closed the connection"),
+        ("imap", [b"220 a\r\n"], "the greeting is '220 a'"),
+        ("imap", [b"* PREAUTH a\r\n"], "the greeting is '* PREAUTH a'"),
+        ("imap", [b"* OK\r\n", b"A BAD No\r\n"], "the answer to STARTTLS is 'A BAD No'"),
+        ("imap", [b"* OK\r\n", b"* BYE No\r\n"], "the answer to STARTTLS is '* BYE No'"),
+        ("postgres", [b"", b"N"], "the server has ssl turned off"),
+        ("postgres", [b"", b"SSH-2.0\r\n"], "the answer to SSLRequest is 'SSH-2.0??'"),
+    ],
+)
+def test_a_refusal_of_starttls_is_reported(server, pairs, protocol, answers, reason) -> None:
+    def handle(connection: socket.socket) -> None:
+        connection.sendall(answers[0])
+        for answer in answers[1:]:
+            connection.recv(65536)
+            connection.sendall(answer)
+
+    server.listen(handle)
+    problem = server.find_problem(pairs["new"], starttls=protocol, timeout=0)
+    assert problem == f"127.0.0.1 port {server.port} does not start TLS with starttls: {protocol} ({reason})"
+
+
+@pytest.mark.parametrize(
+    ("protocol", "start", "repeated"),
+    [("smtp", b"220 ", b"a"), ("smtp", b"", b"220-a\r\n"), ("imap", b"* OK\r\n", b"* OK\r\n")],
+)
+def test_an_endless_answer_before_tls_is_cut_off(server, pairs, protocol, start, repeated) -> None:
+    def handle(connection: socket.socket) -> None:
+        connection.sendall(start)
+        while True:
+            connection.sendall(repeated * 1000)
+
+    server.listen(handle)
+    assert server.find_problem(pairs["new"], starttls=protocol, timeout=0).endswith("(the answer is too long)")
+
+
+@pytest.mark.parametrize(("protocol", "handle"), [("smtp", drip), ("imap", stay_silent), ("postgres", stay_silent)])
+def test_a_server_that_never_starts_tls_cannot_stall_the_run(server, pairs, monkeypatch, protocol, handle) -> None:
+    monkeypatch.setattr(tls_probe, "_MAX_SECONDS", 0.1)
+    server.listen(handle)
+    assert server.find_problem(pairs["new"], starttls=protocol, timeout=0).endswith(f"{protocol} (timed out)")
 
 
 def test_a_command_gets_the_environment_and_no_input() -> None:

@@ -52,6 +52,12 @@ def archive(host, row):
 # --- the plain life of a key -----------------------------------------------------------------------------------------
 
 
+def test_an_empty_keystore_password_is_refused_with_the_command_that_sets_one(host):
+    item = host.key("node.p12", passphrase="")
+    with pytest.raises(OptionError, match="empty password is unsupported; set one with keytool -storepasswd"):
+        host.run({**item, "certificate": item["key"]})
+
+
 def test_create_keep_remove(host):
     keys = [
         host.key("a", mode="0640"),

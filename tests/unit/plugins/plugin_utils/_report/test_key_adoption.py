@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import datetime
 import os
+import shlex
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -23,8 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     HostError,
     OptionError,
+    WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_adoption
 
@@ -135,6 +139,41 @@ def test_keystores_that_provision_would_refuse(etc, tmp_path):
     store = ("-keystore", add_to_keystore(etc / "secret.p12"), "-storepass", "changeit")
     existing_keys.run("keytool", "-genseckey", *store, "-alias", "aes", "-keyalg", "AES", "-keysize", 128)
     assert list_left_out(adopt(etc)) == ["mail.p12", "odd.p12", "secret.p12"]
+
+
+@pytest.fixture
+def open_keystore(etc, tmp_path) -> Path:
+    """Return a keystore with an empty password, as elasticsearch-certutil writes by default."""
+    pair = issue(tmp_path / "node", *TLS)
+    files = ("-in", pair.certificate, "-inkey", pair.key, "-out", etc / "node.p12")
+    existing_keys.run("openssl", "pkcs12", "-export", *files, "-passout", "pass:")
+    return etc / "node.p12"
+
+
+def test_a_keystore_with_an_empty_password_gets_the_command_that_sets_one(etc, open_keystore):
+    (reason,) = adopt(etc)["not_adopted"]
+    assert "empty password is unsupported; set one with keytool -storepasswd" in reason
+    for passphrase in (None, "", "changeit"):
+        with pytest.raises(WrongPassphrase, match="empty password is unsupported; set one with keytool -storepasswd"):
+            key_files.read_facts(str(open_keystore), passphrase)
+
+
+@pytest.mark.system
+def test_the_advised_command_makes_a_keystore_with_an_empty_password_adoptable(etc, open_keystore):
+    (reason,) = adopt(etc)["not_adopted"]
+    command = shlex.split(reason.partition("set one with ")[2].partition(" FILE")[0])
+    subprocess.run([*command, open_keystore], input=b"changeit\nchangeit\n", check=True, start_new_session=True)
+    assert [item["key"] for item in read_items(adopt(etc))] == [str(open_keystore)]
+    with pytest.raises(WrongPassphrase, match="the password is wrong"):
+        key_files.read_facts(str(open_keystore), "another")
+
+
+def test_a_pem_key_with_an_empty_password_gets_the_command_that_decrypts_it(etc, tmp_path):
+    pair = issue(tmp_path / "www", *TLS)
+    existing_keys.run("openssl", "pkcs8", "-topk8", "-in", pair.key, "-out", etc / "www.key", "-passout", "pass:")
+    (reason,) = adopt(etc)["not_adopted"]
+    command = shlex.split(reason.partition("decrypt the file with ")[2].partition(" FILE")[0])
+    assert subprocess.check_output([*command, etc / "www.key"]) == pair.key.read_bytes()
 
 
 def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_path):
