@@ -94,7 +94,8 @@ options:
       certificate:
         description:
           - Absolute path of the certificate file that services read. If it does not exist, the newest archived
-            certificate of this key, if any, is written to it in PEM format with mode 0644.
+            certificate of this key, if any, is written to it in PEM format with mode 0644. Its chain follows if the
+            host has replaced a certificate of the same CA; the role C(recovery) also finds it in the inventory.
         type: path
   into:
     description:

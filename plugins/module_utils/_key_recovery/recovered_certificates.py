@@ -5,15 +5,15 @@
 
 - ``certificates_path`` gets all certificates in the key's archive records, newest first, and keeps those that it
   already has. If it contains anything but certificates of its key, it is refused before anything is written.
-- ``certificate`` is the file that services read. It gets the newest certificate, unless it exists. If it is the key's
-  own file, its store writes key and certificate at once.
+- ``certificate`` is the file that services read. Unless it exists, it gets the newest certificate and its chain
+  (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once.
 """
 
 from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.recovered_chains import ChainFinder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import IntoOption, KeyItem
@@ -37,10 +38,12 @@ class CertificatePlan:
     Attributes:
         archived: The DER certificates in the key's archive records, newest first.
         files: Each file to write, with the existing file that it replaces, or None.
+        bundled: The newest certificate and its chain, if they go into the key's own file.
     """
 
     archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
+    bundled: tuple[bytes, ...] = field(default=(), repr=False)
 
     @property
     def digests(self) -> list[str]:
@@ -76,7 +79,7 @@ def check_target(path: str, options: KeyItem, new_directory: str) -> None:
 
 
 def plan_files(
-    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str
+    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str, chains: ChainFinder
 ) -> dict[str, CertificatePlan]:
     """Return each recovered key's archived certificates and the certificate files to write, by key ID.
 
@@ -89,13 +92,17 @@ def plan_files(
         OptionError: A file is named twice, or a path is not absolute.
         FileError: A file cannot be written, or contains something other than its key's certificates.
     """
+    bundled_ids = {item["key_id"] for item in items if key_bundles.is_requested(item)}
     items = [_drop_bundled_certificate(item) for item in items]
     _require_distinct_files(items)
 
     by_key_id = {}
     for item in items:
         key_id = item["key_id"]
-        by_key_id[key_id] = _plan_files_for_key(item, records.get(key_id, ()), new_directory)
+        plan = _plan_files_for_key(item, records.get(key_id, ()), new_directory, chains)
+        if key_id in bundled_ids and plan.archived:
+            plan = replace(plan, bundled=tuple(chains.complete(plan.archived[0])))
+        by_key_id[key_id] = plan
     return by_key_id
 
 
@@ -126,7 +133,9 @@ def _find_paths(item: KeyItem) -> dict[str, str]:
     return {option: path for option, path in paths.items() if path}
 
 
-def _plan_files_for_key(item: KeyItem, records: Sequence[Record], new_directory: str) -> CertificatePlan:
+def _plan_files_for_key(
+    item: KeyItem, records: Sequence[Record], new_directory: str, chains: ChainFinder
+) -> CertificatePlan:
     """Return one key's archived certificates, and the certificate files that must be created or extended."""
     archived = archived_certificates.list_for_key(records, item["key_id"])
     for option, path in _find_paths(item).items():
@@ -145,7 +154,8 @@ def _plan_files_for_key(item: KeyItem, records: Sequence[Record], new_directory:
 
     certificate_path = item.get("certificate")
     if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
-        files.append(_build_certificate_file(item, certificate_path, archived[:1], None, new_directory))
+        chain = chains.complete(archived[0])
+        files.append(_build_certificate_file(item, certificate_path, chain, None, new_directory))
     return CertificatePlan(archived, tuple(files))
 
 

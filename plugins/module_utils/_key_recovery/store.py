@@ -24,7 +24,7 @@ class KeyToInstall:
     """A recovered key, and its item of ``keys``.
 
     Attributes:
-        certificates: The DER certificates in the key's archive records, newest first.
+        certificates: The DER certificate and chain that go into the key's own file, if any.
         is_in_use: Whether it must become the key in use, in a store with several keys for each item.
     """
 

@@ -62,7 +62,17 @@ class DiskKeys(TypedDict):
     disk_key_ids: list[str]
 
 
+class ChainSources(TypedDict):
+    """Where the host may find the issuers of a recovered certificate."""
+
+    #: The PEM certificates of each CA on the controller.
+    texts: list[str]
+    #: Files on the host, which need not exist.
+    paths: list[str]
+
+
 class _OptionalRequest(TypedDict, total=False):
+    chain_sources: ChainSources
     #: Report the attributes of the key files, so that the controller can compare them with a policy.
     describe_files: bool
 

@@ -46,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery imp
     recovered_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.disk_key_files import DiskKeyFiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.recovered_chains import ChainFinder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
@@ -159,7 +160,8 @@ def _recover(
         records[target.key_id] = in_memory_recovery.parse_records(
             relay["keys"][target.key_id]["records"], target.key_id
         )
-    certificates = recovered_certificates.plan_files(_list_items(task), records, new_directory)
+    chains = ChainFinder(relay.get("chain_sources"), state_dir)
+    certificates = recovered_certificates.plan_files(_list_items(task), records, new_directory, chains)
 
     recovered: dict[str, approved_keys.RecoveredKey] = {}
     refused: dict[str, KeyopsError] = {}
@@ -200,7 +202,7 @@ def _recover(
         reply["installed"] = installed
     if relay.get("describe_files"):
         reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
-    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings)
+    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
 
 
 def _install(
@@ -215,7 +217,7 @@ def _install(
     keys_by_store: dict[InstallingStore, list[KeyToInstall]] = {}
     for target in ordered:
         key_id = target.key_id
-        key = KeyToInstall(target.options, recovered[key_id], certificates[key_id].archived, key_id in in_use)
+        key = KeyToInstall(target.options, recovered[key_id], certificates[key_id].bundled, key_id in in_use)
         keys_by_store.setdefault(target.store, []).append(key)
 
     warnings = []

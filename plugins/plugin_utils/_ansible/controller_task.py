@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic
+from typing import TYPE_CHECKING, Any, Generic
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotOnOwnMachine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import OptionsT_co
@@ -16,6 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+
+if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
 
 
 def _show_nothing(_line: str) -> None:
@@ -41,6 +44,7 @@ class ControllerTask(Generic[OptionsT_co]):
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
+        find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
@@ -65,6 +69,7 @@ class ControllerTask(Generic[OptionsT_co]):
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
+    find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

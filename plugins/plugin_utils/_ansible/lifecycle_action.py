@@ -30,7 +30,7 @@ import socket
 from collections.abc import Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
@@ -89,6 +89,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
     find_path_to_create,
     open_vault,
 )
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
 
 #: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
 _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
@@ -311,6 +314,7 @@ class LifecycleAction(ModuleRunner):
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
+            find_chain_files=partial(self._find_chain_files, host),
             transport=self._transport,
             show=self._show,
             warn=self._warn,
@@ -318,6 +322,12 @@ class LifecycleAction(ModuleRunner):
             lockstep=self._is_in_lockstep(),
             expected=expected,
         )
+
+    def _find_chain_files(self, host: str) -> ChainFiles:
+        # Not at the top: the schema of keyops_keys is slow to load, and only a recovery needs it here.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import chain_files
+
+        return chain_files.find(self._templar, self._variables, host)
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.

@@ -19,7 +19,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, QuorumNotReached
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
@@ -32,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -83,6 +85,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         relay = protocol.RecoverRequest(
             head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use, disk_key_ids=list(disk_keys)
         )
+        chain_warnings: list[str] = []
+        if any(item["certificate"] for item in other_items):
+            relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
         if task.policy is not None:
             relay["describe_files"] = True
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
@@ -103,7 +108,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
-    warnings += policy_warnings
+    warnings += policy_warnings + chain_warnings
     if not task.check_mode:
         warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
         if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
@@ -123,6 +128,29 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
     return {**result, "next_steps": next_steps}
+
+
+def _list_chain_sources(task: ControllerTask[protocol.Options], warnings: list[str]) -> protocol.ChainSources:
+    """Return the certificates of the host's issuers, and its own certificate files. A problem is only a warning."""
+    sources = protocol.ChainSources(texts=[], paths=[])
+    if task.find_chain_files is None:
+        return sources
+    try:
+        files = task.find_chain_files()
+    except KeyopsError as error:
+        warnings.append(f"a restored certificate may lack its chain: {error}")
+        return sources
+
+    sources["paths"] = list(dict.fromkeys(files.on_host))
+    for path in dict.fromkeys(files.on_controller):
+        try:
+            file = certificate_files.read(controller_paths.resolve_near_playbook(path, task.playbook_dir))
+        except KeyopsError as error:
+            warnings.append(f"a restored certificate may lack its chain: {error}")
+            continue
+        if file:
+            sources["texts"].append(file.text)
+    return sources
 
 
 def _is_complete(task: ControllerTask[protocol.Options], request_id: str, rows: Sequence[protocol.Row]) -> bool:

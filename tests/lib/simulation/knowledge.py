@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from simulation import pki
 from simulation.checks import secrets, tokens
 from simulation.checks.transition import Transition
 
@@ -28,7 +29,19 @@ def record(step: Transition) -> None:
     if step.run.playbook == "archive" and not step.run.check_mode and not step.fault:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
-        step.ledger.recovered_files.update(step.after.files.get(path, b"") for path in step.list_changed_files())
+        _record_unknown_chains(step)
+
+
+def _record_unknown_chains(step: Transition) -> None:
+    """Note the certificate files that a recovery has written on a host whose issuer and files lack the chain."""
+    if step.world.is_ca_on_controller:
+        return
+    chain = step.world.authority.certificate.public_bytes(pki.PEM)
+    changed = set(step.list_changed_files())
+    for host in step.world.hosts:
+        paths = {item["certificate"] for item in host.items.values() if "certificate" in item}
+        if not any(chain in step.before.files.get(path, b"") for path in paths):
+            step.ledger.chainless_files.update(step.after.files.get(path, b"") for path in paths & changed)
 
 
 def _record_departure(step: Transition) -> None:

@@ -158,7 +158,7 @@ class Ledger:
         forgotten_holds: As ``Told.holds``, those that a restored backup lacks, until the rollback is accepted.
         revoked: By serial number, each certificate that was ever on the CRL.
         stopped_services: By host and key name, the host's ``boots`` when a run left the key's service stopped.
-        recovered_files: The content of each file that a recovery has written.
+        chainless_files: The content of each certificate file that a recovery has written without a source of its chain.
         misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
         lost_token_keys: By token and label, the key that was in use when the token last lost it.
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
@@ -172,7 +172,7 @@ class Ledger:
         self.forgotten_holds: dict[str, str] = {}
         self.revoked: dict[int, x509.Certificate] = {}
         self.stopped_services: dict[tuple[Host, str], int] = {}
-        self.recovered_files: set[bytes] = set()
+        self.chainless_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}
         self.token_users: dict[tuple[Token, str], set[str]] = {}

@@ -62,7 +62,7 @@ def _build_file(key: KeyToInstall) -> safe_files.NewFile:
     item = key.item
     content = key_file.serialize(key_file.bind_usage(key.plaintext, key.recovered.record.usage), item["passphrase"])
     if key_bundles.is_requested(item):
-        content = key_bundles.replace_contents(content, content, key.certificates[:1], item["passphrase"])
+        content = key_bundles.replace_contents(content, content, key.certificates, item["passphrase"])
     path = reference.find_file(item["key"])
     return safe_files.NewFile(path, content, read_mode(item["mode"]), item["owner"], item["group"])
 

@@ -63,8 +63,8 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
     is_revoked = chain[0].serial_number in step.ledger.revoked and _can_see_revocation(step, chain[0])
     require(not is_revoked, "3: revoked", f"{subject} presents a revoked certificate")
 
-    if step.after.files[host.items[name]["certificate"]] in step.ledger.recovered_files:
-        # A recovery restores no chain (docs/reference/fleet.md, "Recover"). Such a key never does a TLS handshake.
+    if step.after.files[host.items[name]["certificate"]] in step.ledger.chainless_files:
+        # The archive has no chain (docs/reference/fleet.md, "Recover"). Such a key never does a TLS handshake.
         chain[1:] = [step.world.authority.certificate]
 
     anchor = step.world.authority.root

@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the issuers of a recovered certificate, because the archive has no CA certificates.
+
+The sources are the host's issuers, its declared certificate files and the backups of replaced certificates. A source
+is used only if it has the unexpired certificate that has issued the recovered one. Roots are left out.
+"""
+
+from __future__ import annotations
+
+import glob
+import os
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files, kept_chains
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import ChainSources
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+
+
+class ChainFinder:
+    """The chains that a host knows. They are read once, and only if a certificate is written.
+
+    Attributes:
+        warnings: The files that could not be read.
+    """
+
+    def __init__(self, sources: ChainSources | None, state_dir: str) -> None:
+        """Keep the sources, without reading them."""
+        self.warnings: list[str] = []
+        self._sources = sources or ChainSources(texts=[], paths=[])
+        self._state_dir = state_dir
+
+    def complete(self, leaf: bytes) -> list[bytes]:
+        """Return a DER certificate, followed by the first known chain that verifies it."""
+        for candidates in self._chains:
+            chain = kept_chains.complete_chain([leaf], candidates)
+            if len(chain) > 1:
+                return chain
+        return [leaf]
+
+    @cached_property
+    def _chains(self) -> list[tuple[bytes, ...]]:
+        """The distinct sequences of intermediate CA certificates in the sources."""
+        chains = [tuple(facts.der for facts in found if _is_intermediate(facts)) for found in self._read_sources()]
+        return list(dict.fromkeys(chains))
+
+    def _read_sources(self) -> Iterator[Sequence[CertificateFacts]]:
+        for text in filter(None, self._sources["texts"]):
+            yield certificate_reading.parse(text.encode(), "a CA's certificate")
+        backups = glob.glob(os.path.join(glob.escape(self._state_dir), "certificates", "*.pem"))
+        for path in filter(os.path.isabs, [*self._sources["paths"], *sorted(backups)]):
+            try:
+                file = certificate_files.read(path)
+            except FileError as error:
+                self.warnings.append(f"a restored certificate may lack its chain: {error}")
+                continue
+            if file:
+                yield file.certificates
+
+
+def _is_intermediate(facts: CertificateFacts) -> bool:
+    """Return whether a certificate is a CA's, and issued by another CA."""
+    if not facts.is_authority:
+        return False
+    try:
+        certificate = x509_loading.load_certificate(facts.der)
+        with x509_loading.translate_errors():
+            return certificate.subject != certificate.issuer
+    except FormatError:  # such a certificate cannot verify another
+        return False

@@ -1,0 +1,69 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List the files that the inventory names for a host, and that may have the issuers of its certificates.
+
+Of an issuer, only the CA's certificate and host are evaluated, so a run needs none of its secrets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+
+#: Only the roles define it, so a module in the user's own task reads no variable.
+_KEYS = "__keyops_keys"
+_ISSUER = "keyops_issuer"
+
+
+@dataclass(frozen=True)
+class ChainFiles:
+    """The paths of certificate files, which need not exist."""
+
+    on_controller: list[str] = field(default_factory=list)
+    on_host: list[str] = field(default_factory=list)
+
+
+def find(templar: Any, variables: Mapping[str, object], host: str) -> ChainFiles:
+    """Return the certificates of the host's issuers and of its keys. Raise OptionError if a variable is invalid."""
+    files = ChainFiles()
+    if _KEYS not in variables:
+        return files
+    scope = VariableScope(templar, variables)
+    keys = scope.read(_KEYS)
+    items = [item for item in keys if isinstance(item, Mapping)] if isinstance(keys, list) else []
+
+    for issuer in [scope.read(_ISSUER), *(item.get("issuer") for item in items)]:
+        ca = _read_ca(scope, issuer)
+        if ca.get("certificate") and "host" not in ca:
+            files.on_controller.append(str(ca["certificate"]))
+        elif ca.get("certificate") and ca["host"] == host:
+            files.on_host.append(str(ca["certificate"]))
+    for item in items:
+        files.on_host.extend(_list_paths(short_form.expand(item)))
+    return files
+
+
+def _read_ca(scope: VariableScope, issuer: object) -> dict[str, object]:
+    """Return ``certificate`` and ``host`` of an issuer of the kind authority; of any other, nothing."""
+    if not isinstance(issuer, Mapping):
+        return {}
+    settings = scope.expand(issuer.get("authority"), "issuer.authority")
+    if not isinstance(settings, Mapping):
+        return {}
+    public = {name: settings[name] for name in ("certificate", "host") if name in settings}
+    return scope.evaluate(public, "issuer.authority")
+
+
+def _list_paths(item: Mapping[str, Any]) -> list[str]:
+    """Return the paths of an item's files that may have a chain."""
+    paths = [str(item[name]) for name in ("chain", "fullchain", "certificate") if item.get(name)]
+    request = item.get("request")
+    if not item.get("certificate") and isinstance(request, Mapping) and request.get("path"):
+        paths.append(short_form.derive_certificate_path(str(request["path"]), None))
+    return paths
