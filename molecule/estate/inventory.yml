@@ -25,6 +25,7 @@ all:
       vars:
         ansible_become: true
         keyops_strict: true
+        keyops_settling_time: 0.1
         keyops_vault:
           path: "{{ work_folder }}/vault/vault.db"
         keyops_issuer:

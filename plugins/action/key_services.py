@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import g
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads, service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
 
 
@@ -33,8 +33,10 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         if not task.params["manage_services"]:
             return run(task)
+        settling_time = task.params["settling_time"]
+        service_reloads.check_settling_time(settling_time)
         pending = _run_step(task, task.params["observed"])
-        result = service_reloads.reload(pending, partial(_run_step, task), self._manage)
+        result = service_reloads.reload(pending, partial(_run_step, task), self._manage, settling_time, task.check_mode)
         if result.get("failed"):
             raise HostFailed(result)
         return result
@@ -43,7 +45,8 @@ class ActionModule(LifecycleAction):
         """Run the service manager, and show what it has changed."""
         with self._check_mode(is_query):
             result = self.run_action("ansible.builtin.service", {"name": name, "state": state}, self._variables)
-        if not is_query and not result.get("failed"):
+        is_ignored = service_states.is_reloading(result) and not self._is_check_mode
+        if not (is_query or is_ignored or result.get("failed")):
             verb = "would be" if self._is_check_mode else "was"
             self._show(escape_controls(f"{self._get_target_host()}: {name} {verb} {state}"))
         return result

@@ -16,6 +16,7 @@ short_description: "Internal: Summarize what the roles did, by key"
 version_added: 1.0.0
 description:
   - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.
+  - Every service that was not notified is named.
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, steps, check_mode
 options:
@@ -97,6 +98,8 @@ class _Outcome:
     text: str
     undone: bool = False
     error: ErrorRow | None = None
+    #: Whether it names a service that was not notified.
+    is_about_service: bool = False
 
 
 def run_summary(
@@ -123,6 +126,7 @@ def run_summary(
             if not any(outcome.error for outcome in outcomes):
                 outcomes += _read_rotation_failure(variables, steps)
             outcomes += _read_host_failure(variables, outcomes)
+        outcomes += _read_services(variables, steps)
         for outcome in outcomes:
             key = outcome.row.get("key") or outcome.row.get("key_id") or ""
             keys.setdefault((host, key), []).append(outcome)
@@ -135,6 +139,7 @@ def run_summary(
         lines = [_format_key_line(host, outcomes, check_mode) for (host, _key), outcomes in shown.items()]
     if len(ordered) > _SHOWN:
         lines.append(f"and {len(ordered) - _SHOWN} more")
+        lines += _format_services({name: keys[name] for name in ordered[_SHOWN:]})
     if not lines:
         return ["No key would be changed." if check_mode else "No key was changed."]
     return lines
@@ -156,6 +161,17 @@ def _format_explained(keys: Mapping[tuple[str, str], list[_Outcome]], check_mode
     return lines
 
 
+def _format_services(keys: Mapping[tuple[str, str], list[_Outcome]]) -> Iterator[str]:
+    """Yield one line for each service of these hosts and keys that was not notified, and for each reason."""
+    hosts_by_text: dict[str, dict[str, None]] = {}
+    for (host, _key), outcomes in keys.items():
+        for outcome in outcomes:
+            if outcome.is_about_service:
+                hosts_by_text.setdefault(outcome.text, {})[host] = None
+    for text, hosts in hosts_by_text.items():
+        yield escape_controls(f"{', '.join(hosts)}: {text}")
+
+
 def _remove_class(outcome: _Outcome) -> _Outcome:
     """Return an outcome whose text does not end with the class of its error."""
     if outcome.error is None:
@@ -171,7 +187,7 @@ def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> s
         if key_id is None and outcome.row.get("key_id"):
             key_id = outcome.row["key_id"][:16]
         text = outcome.text
-        if check_mode and not outcome.undone:
+        if check_mode and not (outcome.undone or outcome.is_about_service):
             text = f"would be {text}"
         if text not in texts:
             texts.append(text)
@@ -244,6 +260,18 @@ def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[_Out
         yield _Outcome({"key": key}, f"NOT confirmed in service ({error['class']})", True, error)
     if not errors:
         yield from _read_failure(variables, "__keyops_services")
+
+
+def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
+    """Yield the services that were not notified of their keys."""
+    reasons = {}
+    if {"provision", "rotate", "recover"}.intersection(steps):
+        reasons.update(variables.get("__keyops_services", {}).get("notification", {}).get("not_notified", {}))
+    if "rotate" in steps:
+        reasons.update(variables.get("keyops_rotation", {}).get("not_notified", {}))
+    for key, services in reasons.items():
+        for name, reason in services.items():
+            yield _Outcome({"key": key}, f"{name} NOT notified ({reason})", is_about_service=True)
 
 
 def _read_rotation_failure(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:

@@ -68,6 +68,8 @@ POLICY: ArgumentSpec = {"policy": {"type": "raw"}}
 
 STATE_DIR = {"state_dir": {"type": "path"}}
 
+SETTLING_TIME: ArgumentSpec = {"settling_time": {"type": "float", "default": 10}}
+
 #: A directory on the controller; see _approvals/request_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 

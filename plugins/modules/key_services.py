@@ -34,6 +34,11 @@ options:
     type: bool
     default: false
     version_added: 1.1.0
+  settling_time:
+    description: Internal. The role's C(keyops_settling_time).
+    type: float
+    default: 10
+    version_added: 1.2.0
   observed:
     description:
       - Internal. What the role P(keyops.lifecycle.services#role) has observed while it notified the services.
@@ -121,6 +126,7 @@ ARGUMENT_SPEC = {
     "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "notified": {"type": "list", "elements": "str", "default": []},
     "manage_services": {"type": "bool", "default": False},
+    **_options.SETTLING_TIME,
     "observed": {"type": "dict"},
 }
 

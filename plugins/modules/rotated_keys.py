@@ -88,6 +88,11 @@ options:
   notify_tasks:
     description: The role's C(keyops_rotation_notify).
     type: str
+  settling_time:
+    description: The role's C(keyops_settling_time).
+    type: float
+    default: 10
+    version_added: 1.2.0
   handlers:
     description: Whether the play may have handlers that the role must run before an old key is destroyed.
     type: bool
@@ -164,6 +169,11 @@ instructions:
   returned: if there is any
   type: list
   elements: str
+not_notified:
+  description: By key reference and service name, why a service was not notified of the key's change.
+  returned: if there is any
+  type: dict
+  version_added: 1.2.0
 removed:
   description: The old keys that were removed at the end of their retention period or as stolen, or would be.
   returned: unless the host or the vault has failed
@@ -205,6 +215,7 @@ ARGUMENT_SPEC = {
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
     "certify_tasks": {"type": "str"},
     "notify_tasks": {"type": "str"},
+    **_options.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
     "previous": {"type": "dict"},
 }

@@ -49,6 +49,7 @@ class Options(StateDirOptions):
     changed_keys: list[str]
     notified: list[str]
     manage_services: bool
+    settling_time: float
     #: Hosts never receive it.
     observed: dict[str, Any] | None
 

@@ -28,6 +28,7 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     on_refusal: str
     certify_tasks: str | None
     notify_tasks: str | None
+    settling_time: float
     handlers: bool
     previous: dict[str, Any] | None
 

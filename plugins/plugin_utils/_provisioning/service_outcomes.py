@@ -10,14 +10,15 @@ A notification has one or two rounds. In the second, the services are notified o
   notification has left down. Any other stopped service stays stopped.
 - If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
   restored, but never a banned key or a revoked or expired certificate.
-- An unknown service and a failure in the user's own tasks say nothing about the key. It stays, and remains pending.
+- An unknown service, a unit that does not finish reloading, and a failure in the user's own tasks say nothing about
+  the key. It stays, and remains pending.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, ServiceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -25,9 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Previous, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import Observation, State
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: In seconds, the pauses between the queries of a unit that is reloading.
+RELOAD_PAUSES = (1, 2, 4, 8, 15, 30)
+_STILL_RELOADING = f"is still reloading after {sum(RELOAD_PAUSES)} seconds"
 
 
 class Action(TypedDict):
@@ -46,6 +52,10 @@ class Notification(TypedDict):
     expected: dict[str, list[str]]
     #: By service name, why the service manager cannot report its state.
     unknown: dict[str, str]
+    #: The keys of the present round that have no ``verify``.
+    unverified: list[str]
+    #: By key reference and service name, why a service was not notified.
+    not_notified: dict[str, dict[str, str]]
     #: The keys with which the services were observed, without a restore.
     confirmed: list[str]
     #: The keys whose previous version was restored.
@@ -55,6 +65,25 @@ class Notification(TypedDict):
     errors: dict[str, ErrorRow]
     #: Whether a service has not come back.
     down: bool
+
+
+@dataclass(frozen=True)
+class Round:
+    """What has happened in one round.
+
+    Attributes:
+        failures: By service name, the message of each failed reload or restart.
+        after: The final state of the services that must be running.
+        skipped: The units that were not notified, because they did not finish an earlier reload.
+        exited: The units that have exited since they were notified, and that systemd has restarted.
+        task_failure: Why the user's tasks or handlers have failed, if they have.
+    """
+
+    failures: Mapping[str, str]
+    after: Mapping[str, Observation]
+    skipped: Collection[str] = ()
+    exited: Collection[str] = ()
+    task_failure: str | None = None
 
 
 @dataclass(frozen=True)
@@ -82,6 +111,8 @@ def start(rows: list[Row]) -> Notification:
         pending=[row for row in rows if row["pending"]],
         expected={},
         unknown={},
+        unverified=[],
+        not_notified={},
         confirmed=[],
         restored=[],
         recovered=[],
@@ -98,6 +129,42 @@ def list_services(rows: list[Row]) -> list[str]:
     return list(dict.fromkeys(names))
 
 
+def list_unverified_services(notification: Notification) -> list[str]:
+    """Return the services of the pending keys that have no ``verify``."""
+    unverified = set(notification["unverified"])
+    return list_services([row for row in notification["pending"] if row["key"] in unverified])
+
+
+def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
+    """Record the services that are not notified because they could not load their key."""
+    for row in rows:
+        if row["error"]:
+            _note_not_notified(notification, row, list_services([row]), "the key's files have a problem")
+        elif row["key_id"] and not row["version"]:
+            _note_not_notified(notification, row, list_services([row]), "the key has no matching certificate")
+
+
+def note_idle_services(notification: Notification, before: Mapping[str, Observation]) -> None:
+    """Record the services of the pending keys for which no action is planned."""
+    reasons = {State.UNKNOWN: "it is unknown", State.FAILED: "it had failed before"}
+    notified = {action["name"] for action in plan_actions(notification, before)}
+    for row in notification["pending"]:
+        for name in list_services([row]):
+            if name not in notified:
+                _note_not_notified(notification, row, [name], reasons.get(before[name].state, "it is stopped"))
+
+
+def note_skipped_services(notification: Notification, row: Row, outcome: Round) -> None:
+    """Record the services of a key whose action could not be taken."""
+    skipped = [name for name in list_services([row]) if name in outcome.skipped]
+    _note_not_notified(notification, row, skipped, f"it {_STILL_RELOADING}")
+
+
+def _note_not_notified(notification: Notification, row: Row, names: list[str], reason: str) -> None:
+    for name in names:
+        notification["not_notified"].setdefault(row["key"], {})[name] = reason
+
+
 def plan_actions(notification: Notification, before: Mapping[str, Observation]) -> list[Action]:
     """Return one action for each service that must be running afterwards."""
     expected = set()
@@ -109,47 +176,60 @@ def plan_actions(notification: Notification, before: Mapping[str, Observation]) 
     actions = []
     for name in list_services(notification["pending"]):
         if name in expected and name not in notification["unknown"]:
-            can_reload = before[name].state is State.RUNNING and name not in restarted
+            can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
             actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))
     return actions
 
 
-def evaluate(
-    row: Row,
-    notification: Notification,
-    failures: Mapping[str, str],
-    after: Mapping[str, Observation],
-    task_failure: str | None,
-) -> Verdict:
-    """Return the outcome of one key's notification.
+def read_round(observed: Mapping[str, Any]) -> Round:
+    """Return the round that the option ``observed`` describes."""
+    return Round(
+        failures=service_states.read_failures(observed["actions"]),
+        after=service_states.read_states(observed["after"]),
+        skipped=[name for name, reply in observed["actions"].items() if service_states.is_reloading(reply)],
+        exited=observed.get("exited", ()),
+        task_failure=observed["failure"],
+    )
 
-    Args:
-        failures: By service name, the message of each failed reload or restart.
-        task_failure: Why the user's tasks or handlers have failed, if they have.
-    """
+
+def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
+    """Return the outcome of one key's notification."""
     services = list_services([row])
     unknown = [name for name in services if name in notification["unknown"]]
     expected = [name for name in notification["expected"].get(row["key"], ()) if name not in unknown]
-    failed = [name for name in expected if name in failures]
-    down = [name for name in expected if name not in after or after[name].state is not State.RUNNING]
+    skipped = [name for name in expected if name in outcome.skipped]
+    failed = [name for name in expected if name in outcome.failures]
+    states = {name: outcome.after.get(name, Observation(State.UNKNOWN)).state for name in expected}
+    stopped = [name for name in expected if states[name] not in (State.RUNNING, State.RELOADING)]
+    crashing = [name for name in expected if name in outcome.exited and name not in stopped]
+    unfinished = []
+    if row["key"] in notification["unverified"]:  # otherwise, verify shows whether the reload has taken effect
+        unfinished = [name for name in expected if states[name] is State.RELOADING and name not in skipped]
 
     messages = []
     for name in unknown:
         remedy = offer("correct its name", "correct")
         messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); {remedy}")
+    for name in skipped:
+        messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
+    for name in unfinished:
+        messages.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
     for name in failed:
-        messages.append(f"the reload or restart of {name} failed ({failures[name]})")
-    for name in down:
+        messages.append(f"the reload or restart of {name} failed ({outcome.failures[name]})")
+    for name in stopped:
         messages.append(f"{name} is not running")
-    if task_failure:
-        messages.append(task_failure)
+    for name in crashing:
+        messages.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
+    if outcome.task_failure:
+        messages.append(outcome.task_failure)
 
+    is_down = bool(stopped or crashing)
     return Verdict(
         tuple(messages),
-        blames_key=bool(failed or down),
-        is_down=bool(down),
+        blames_key=bool(failed) or is_down,
+        is_down=is_down,
         is_stopped=bool(services) and not expected,
-        verifies=not (unknown or failed or down),
+        verifies=not (unknown or skipped or failed or is_down),
     )
 
 

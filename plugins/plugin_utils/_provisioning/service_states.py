@@ -15,12 +15,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 
 ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400
+_PROPERTIES = ("ActiveState", "NRestarts")
 
 
 class State(enum.Enum):
     """The state of a service."""
 
     RUNNING = "running"
+    RELOADING = "reloading"
     STARTING = "starting"
     STOPPED = "stopped"
     FAILED = "failed"
@@ -31,8 +33,8 @@ class State(enum.Enum):
 #: restarting as running.
 _SYSTEMD_STATES = {
     "active": State.RUNNING,
-    "reloading": State.RUNNING,
-    "refreshing": State.RUNNING,
+    "reloading": State.RELOADING,
+    "refreshing": State.RELOADING,
     "activating": State.STARTING,
     "failed": State.FAILED,
 }
@@ -51,7 +53,7 @@ def shorten(result: ServiceResult) -> ServiceResult:
     short = {name: result[name] for name in ("changed", "failed", "skipped", "msg") if name in result}
     status = result.get("status")
     if isinstance(status, Mapping) and "ActiveState" in status:
-        short["status"] = {"ActiveState": status["ActiveState"]}
+        short["status"] = {name: status[name] for name in _PROPERTIES if name in status}
     return short
 
 
@@ -67,6 +69,23 @@ def _read_state(result: ServiceResult) -> Observation:
     if isinstance(status, Mapping) and "ActiveState" in status:
         return Observation(_SYSTEMD_STATES.get(status["ActiveState"], State.STOPPED))
     return Observation(State.STOPPED if result.get("changed") else State.RUNNING)
+
+
+def is_running(result: ServiceResult) -> bool:
+    """Return whether a query has found the service running, even if it is reloading."""
+    return _read_state(result).state in (State.RUNNING, State.RELOADING)
+
+
+def is_reloading(result: ServiceResult) -> bool:
+    """Return whether the module has found the unit reloading. It reads the state before it acts."""
+    return _read_state(result).state is State.RELOADING
+
+
+def count_automatic_restarts(result: ServiceResult) -> int:
+    """Return how often systemd has restarted the unit because it exited; 0 if that is not reported."""
+    status = result.get("status")
+    count = str(status.get("NRestarts")) if isinstance(status, Mapping) else ""
+    return int(count) if count.isdecimal() else 0
 
 
 def read_failures(results: Mapping[str, ServiceResult]) -> dict[str, str]:

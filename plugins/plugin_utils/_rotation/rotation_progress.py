@@ -76,6 +76,7 @@ class KeyProgress:
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
         is_shown: Its plan has been printed.
+        not_notified: By name, why a service of the key was not notified.
         awaited: The hosts of its shared HSM for which its switch waits.
     """
 
@@ -89,6 +90,7 @@ class KeyProgress:
     is_confirmed: bool = False
     is_served: bool = False
     is_shown: bool = False
+    not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)
 
 
@@ -189,6 +191,7 @@ def _apply_notification(
 ) -> None:
     """Record with which keys the services were observed, and which they have rejected."""
     for key in requests.served:
+        progress.of(key).not_notified = notification["not_notified"].get(key, {})
         if key in notification["errors"]:
             progress.fail(key, notification["errors"][key])
             progress.of(key).outcome = ""

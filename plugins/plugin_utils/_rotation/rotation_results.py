@@ -165,6 +165,9 @@ def build_result(state: RotationState) -> TaskResult:
         "removed": progress.removed,
     }
 
+    not_notified = {key: found.not_notified for key, found in progress.keys.items() if found.not_notified}
+    if not_notified:
+        result["not_notified"] = not_notified
     if progress.disks:
         result["disks"] = progress.disks
     if state.instructions:

@@ -57,8 +57,9 @@ def _notify(requests: Requests, options: Mapping[str, Any], serve: RunModule) ->
     warnings: list[str] = []
     keys = declared_keys.select(items, "key_services", options.get("issuer"), True, warnings.append)
     common = {"keys": keys, "manage_services": True}
-    if "state_dir" in options:
-        common["state_dir"] = options["state_dir"]
+    for name in ("state_dir", "settling_time"):
+        if name in options:
+            common[name] = options[name]
 
     steps: list[TaskResult] = [{"warnings": warnings}]
     result = serve({**common, "changed_keys": requests.announced})

@@ -56,6 +56,8 @@ def run(task: _Task) -> TaskResult:
     if observed is None:
         result = dict(task.call(protocol.UPDATE, None).raw)
         notification = service_outcomes.start(result["results"])
+        if not task.check_mode:  # in which earlier tasks have only predicted their certificates
+            service_outcomes.note_unready_keys(notification, result["results"])
         result = add_warnings(result, _record_loaded(task, result["results"]))
     else:
         notification = copy.deepcopy(observed["notification"])
@@ -77,8 +79,9 @@ def _select_items(task: _Task, keys: Collection[str]) -> list[protocol.KeyItem]:
 def _record_attempt(task: _Task, notification: Notification, observed: Mapping[str, Any]) -> TaskResult:
     """Have the host record which services are running, and return the actions for the service manager."""
     before = service_states.read_states(observed["before"])
+    running_states = (State.RUNNING, State.RELOADING, State.STARTING)
     request = protocol.AttemptRequest(
-        running=[name for name, found in before.items() if found.state in (State.RUNNING, State.STARTING)],
+        running=[name for name, found in before.items() if found.state in running_states],
         failed=[name for name, found in before.items() if found.state is State.FAILED],
     )
     keys = {row["key"] for row in notification["pending"]}
@@ -89,6 +92,8 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
 
     notification["expected"] = reply.relay
     notification["unknown"] = {name: found.message for name, found in before.items() if found.state is State.UNKNOWN}
+    notification["unverified"] = [item["key"] for item in _select_items(task, keys) if not item["verify"]]
+    service_outcomes.note_idle_services(notification, before)
     actions = service_outcomes.plan_actions(notification, before)
     notified = {action["name"] for action in actions}
     warnings = []
@@ -107,12 +112,12 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
             task.warn(f"{task.host}: the service {name} cannot be notified ({message})")
         return {"changed": False, "results": rows}
 
-    failures = service_states.read_failures(observed["actions"])
-    after = service_states.read_states(observed["after"])
+    finished_round = service_outcomes.read_round(observed)
     verdicts = {}
     confirmations = {}
     for row in rows:
-        verdict = service_outcomes.evaluate(row, notification, failures, after, observed["failure"])
+        service_outcomes.note_skipped_services(notification, row, finished_round)
+        verdict = service_outcomes.evaluate(row, notification, finished_round)
         verdicts[row["key"]] = verdict
         confirmations[row["key"]] = protocol.Confirmation(
             version=row["version"] or "",

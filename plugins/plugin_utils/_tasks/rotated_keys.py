@@ -49,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation, service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_observations,
@@ -118,6 +118,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     items = RotationItems(params, task.host, task.warn)
     token_users.require_vault(task.vault, items.rotated.values())
     declared_disks.validate(params["disks"])
+    service_reloads.check_settling_time(params["settling_time"])
     declared = [item["key"] for item in params["keys"]] + [item["device"] for item in params["disks"]]
     rotation_peers.require_known_paths(params["only"], declared, peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])

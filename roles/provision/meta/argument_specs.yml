@@ -96,6 +96,12 @@ argument_specs:
         type: str
         default: 30d
         version_added: 1.1.0
+      keyops_settling_time:
+        description:
+          - Seconds after which restarted services must still be running, if their key has no C(verify). The default is 10, and 0
+            disables this second check.
+        type: float
+        version_added: 1.2.0
       keyops_rotation_notify:
         description:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is

@@ -115,6 +115,12 @@ argument_specs:
       keyops_agent_files:
         description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str
+      keyops_settling_time:
+        description:
+          - Seconds after which restarted services must still be running, if their key has no C(verify). The default is 10, and 0
+            disables this second check.
+        type: float
+        version_added: 1.2.0
       keyops_state_dir:
         description: Directory on the host for receipts. The default is the same as in the modules.
         type: path

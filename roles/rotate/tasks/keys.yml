@@ -20,6 +20,7 @@
     on_refusal: "{{ keyops_on_refusal }}"
     certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
     notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
+    settling_time: "{{ keyops_settling_time | default(omit) }}"
     handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
     previous: "{{ __keyops_previous }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"

@@ -11,6 +11,7 @@
     keys: "{{ __keyops_served_keys }}"
     observed: "{{ __keyops_services.observed | combine({'failure': __keyops_notification_failure if __keyops_has_own_tasks | bool else none}) }}"
     manage_services: true
+    settling_time: "{{ keyops_settling_time | default(omit) }}"
     vault: "{{ lookup('keyops.lifecycle.vault', __keyops_duty | default('archiver'), default=omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_services

@@ -9,6 +9,7 @@
     keys: "{{ __keyops_served_keys }}"
     changed_keys: "{{ __keyops_changed_keys | default([]) }}"
     manage_services: true
+    settling_time: "{{ keyops_settling_time | default(omit) }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) if __keyops_records_loaded | default(false) else omit }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_services

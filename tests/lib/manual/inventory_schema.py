@@ -31,7 +31,14 @@ _LINK = re.compile(r"\[([^]]+)\]\([^)]+\)")
 _TEMPLATE = {"$ref": "#/$defs/template"}
 _ISSUER = {"$ref": "#/$defs/issuer"}
 #: The JSON types that each of Ansible's types accepts. A number may stand for a user, a mode or a period.
-_JSON_TYPES = {"str": ["string", "integer"], "path": "string", "int": "integer", "bool": "boolean", "dict": "object"}
+_JSON_TYPES = {
+    "str": ["string", "integer"],
+    "path": "string",
+    "int": "integer",
+    "float": "number",
+    "bool": "boolean",
+    "dict": "object",
+}
 _ANSIBLE_TYPES = {str: "str", int: "int", bool: "bool", list: "list", dict: "dict"}
 #: The options whose integer may also be written as a period, such as ``1y``.
 _PERIODS = ("days", "crl_days")

@@ -12,15 +12,18 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from unittest import mock
 
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 
 #: A run that needs more rounds does not end.
 _MAX_ROUNDS = 40
+_SETTLING_TIME = ARGUMENT_SPEC["settling_time"]["default"]
 
 
 @dataclass
@@ -32,12 +35,14 @@ class Service:
         state: systemd's ActiveState.
         served: What it has last loaded.
         actions: The reloads and restarts so far.
+        pass_time: Changes the service while the product pauses.
     """
 
     load: Callable[[], object]
     state: str = "active"
     served: object = None
     actions: list[str] = field(default_factory=list)
+    pass_time: Callable[[], None] | None = None
 
     def act(self, action: str) -> bool:
         """Reload or restart, and return whether that has succeeded. Only a failed restart leaves the service down."""
@@ -63,6 +68,7 @@ class Roles:
         warnings: The warnings of all tasks of the last run.
         changed: Whether any task of the last run has reported a change.
         down: Whether a service has not come back in the last run.
+        pauses: The seconds of each pause of the last run. No real time passes.
     """
 
     host: story.Machine
@@ -72,6 +78,7 @@ class Roles:
     warnings: list[str] = field(default_factory=list)
     changed: bool = False
     down: bool = False
+    pauses: list[float] = field(default_factory=list)
 
     def rotate(self, keys: list[dict], check_mode: bool = False, **options: object) -> dict:
         """Run the role rotate, and return ``keyops_rotation``. ``options`` are those of the module rotated_keys."""
@@ -106,6 +113,13 @@ class Roles:
         self.warnings = []
         self.changed = False
         self.down = False
+        self.pauses = []
+
+    def _pause(self, seconds: float) -> None:
+        self.pauses.append(seconds)
+        for service in self.services.values():
+            if service.pass_time:
+                service.pass_time()
 
     def _write_task_file(self) -> str:
         path = self.host.folder.parent / "tasks.yml"
@@ -149,7 +163,8 @@ class Roles:
                 return {"changed": True}
             return {"failed": True, "msg": "Job failed"}
 
-        result = service_reloads.reload(result, run_step, manage)
+        with mock.patch.object(service_reloads, "sleep", self._pause):
+            result = service_reloads.reload(result, run_step, manage, _SETTLING_TIME, check_mode)
         if self.notify and result["switched"] and not check_mode:
             self.notify(result["switched"])
         return run_step(result["observed"])

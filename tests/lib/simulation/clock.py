@@ -17,6 +17,7 @@ from unittest import mock
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import served_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 
 _START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 #: In seconds. The kernel's clock for files lags behind by up to one tick.
@@ -42,11 +43,12 @@ class Clock:
 
     @contextlib.contextmanager
     def install(self) -> Iterator[None]:
-        """Make the product use this clock. No time passes while it waits for a service, so it tries only once."""
+        """Make the product use this clock. No time passes while it waits for a service, and verify tries once."""
         with (
             mock.patch.object(times, "now", self.now),
             mock.patch.object(rotation_files, "read_modification_time", self._read_modification_time),
             mock.patch.object(served_certificates, "_schedule_attempts", lambda _timeout: [600]),
+            mock.patch.object(service_reloads, "sleep", lambda _seconds: None),
         ):
             yield
 

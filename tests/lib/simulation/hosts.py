@@ -28,6 +28,8 @@ _SERVICES = {
 #: The same for the keys on a token. Only a host with a token has these services.
 _TOKEN_SERVICES = {"hsm-tls": ("envoy", "reload"), "hsm-mail": ("decryptor", "restart")}
 _ALL_SERVICES = {**_SERVICES, **_TOKEN_SERVICES}
+#: No key of these has ``verify``, which does not reveal that a service exits later.
+RESTARTED_SERVICES = {service for service, action in _ALL_SERVICES.values() if action == "restart"}
 SERVED_TOKEN_KEYS = TOKEN_TLS_KEY, TOKEN_DECRYPTION_KEY = tuple(_TOKEN_SERVICES)
 #: The key of a CA that another program runs. It has no certificate and no service here.
 TOKEN_CA_KEY = "hsm-ca"
@@ -165,6 +167,7 @@ class Host:
             "keyops_keys": items,
             "keyops_state_dir": str(self.disk / "state"),
             "keyops_audit_paths": [str(self.keys_dir)],
+            "keyops_settling_time": 0.001,  # a simulated service needs no time to exit
             "simulated_services": str(self.manager.directory),
             **self.variables,
         }
@@ -311,6 +314,7 @@ class Host:
         for name in self.manager.list_names():
             if self.manager.read(name).files:
                 self.manager.load(name, is_restart=True)
+                self.manager.finish_exit(name)
 
     def set_service_fault(self, name: str, fault: str) -> None:
         """Break a service, or repair it with an empty ``fault``."""

@@ -122,6 +122,9 @@ class Simulation:
                 outcome = fault.play(self._play, self.world, run)
             else:
                 outcome = self._play(self.world.build_site(), run)
+        for host in self.world.hosts:
+            for name in host.manager.list_names():
+                host.manager.finish_exit(name)
         self.state = self.ledger.observe()
 
         result = "is killed" if outcome.was_killed else "succeeds" if outcome.succeeded else "fails"

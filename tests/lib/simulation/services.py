@@ -26,7 +26,9 @@ class Service:
     Attributes:
         files: By the name of each key, the arguments of ``load_chain``.
         state: systemd's ActiveState.
-        fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing.
+        fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing,
+            ``exits`` if it fails some time after each restart, ``hangs`` if it does not finish an earlier reload.
+        is_exiting: Whether it is about to fail: after the next query, or when the run is over.
         is_stale: Whether it has ignored its last reload.
         loads: How often it was reloaded or restarted.
     """
@@ -34,6 +36,7 @@ class Service:
     files: dict[str, list[str]] = field(default_factory=dict)
     state: str = "inactive"
     fault: str = ""
+    is_exiting: bool = False
     is_stale: bool = False
     loads: int = 0
 
@@ -65,12 +68,29 @@ class Manager:
         """Return the result of the module ``service``."""
         if name not in self.list_names():
             return {"failed": True, "msg": f"Could not find the requested service {name}: host"}
-        status = {"ActiveState": self.read(name).state}
+        service = self.read(name)
+        if service.fault == "hangs" and service.state == "active":  # Ansible sends a start, which does nothing
+            return {"changed": True, "status": {"ActiveState": "reloading"}}
+        status = {"ActiveState": service.state}
         if check_mode:
+            self.finish_exit(name)
             return {"changed": state != "started" or status["ActiveState"] != "active", "status": status}
         if not self.load(name, is_restart=state != "reloaded"):
             return {"failed": True, "msg": f"Job for {name}.service failed"}
         return {"changed": True, "status": status}
+
+    def finish_exit(self, name: str) -> None:
+        """Let a service fail if it is about to."""
+        service = self.read(name)
+        if service.is_exiting:
+            service.is_exiting = False
+            self._stop(service)
+            self.write(name, service)
+
+    def _stop(self, service: Service) -> None:
+        service.state = "failed"
+        for key_name in service.files:
+            self.get_served_path(key_name).unlink(missing_ok=True)
 
     def load(self, name: str, is_restart: bool) -> bool:
         """Reload or restart a service, and return whether that has succeeded. Only a failed restart stops it."""
@@ -85,12 +105,11 @@ class Manager:
         elif has_succeeded:
             service.state = "active"
             service.is_stale = False
+            service.is_exiting = is_restart and service.fault == "exits"
             for key_name, chain in chains.items():
                 self.get_served_path(key_name).write_bytes(chain)
         elif is_restart:
-            service.state = "failed"
-            for key_name in chains:
-                self.get_served_path(key_name).unlink(missing_ok=True)
+            self._stop(service)
         self.write(name, service)
         return has_succeeded
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from simulation.choices import Choices, NotApplicable
+from simulation.hosts import RESTARTED_SERVICES
 from simulation.ledger import Told
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
@@ -30,10 +31,32 @@ class VaultCopy:
 
 @step("outages", weight=2)
 def break_service(simulation: Simulation, choices: Choices) -> None:
-    """Make a service fail to reload and restart, or ignore reloads."""
+    """Make a service fail to reload and restart, ignore reloads, hang in a reload, or exit after a restart."""
     host = choices.one("host", simulation.world.hosts)
     name = choices.one("service", [name for name in host.manager.list_names() if host.manager.read(name).files])
-    host.set_service_fault(name, choices.one("fault", ["fails", "ignores"]))
+    faults = ["fails", "ignores", "hangs"]
+    if name in RESTARTED_SERVICES:
+        faults.append("exits")
+    host.set_service_fault(name, choices.one("fault", faults))
+
+
+@step("routine", weight=1)
+def renew_with_late_failure(simulation: Simulation, choices: Choices) -> None:
+    """Rotate a key while its service exits some time after each restart, or hangs in a reload."""
+    host = choices.one("host", simulation.world.hosts)
+    running = [name for name in host.manager.list_names() if host.manager.read(name).state == "active"]
+    name = choices.one("service", running)
+    fault = choices.one("fault", ["exits", "hangs"] if name in RESTARTED_SERVICES else ["hangs"])
+    paths = [files[0] for files in host.manager.read(name).files.values()]
+    key_ids = [key.key_id for key in map(simulation.state.find_key, paths) if key]
+    if not key_ids:
+        raise NotApplicable
+    manner = Manner.choose(choices)
+
+    previous_fault = host.manager.read(name).fault
+    host.set_service_fault(name, fault)
+    simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_ids}, limit=host.name), manner)
+    host.set_service_fault(name, previous_fault)
 
 
 @step("outages", weight=1)

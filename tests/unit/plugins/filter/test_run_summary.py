@@ -18,6 +18,26 @@ def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
     assert lines[10:] == ["and 21 more"]
 
 
+@pytest.mark.parametrize("step", ["provision", "rotate", "recover"])
+def test_every_service_that_was_not_notified_is_named(step: str) -> None:
+    variables = {"__keyops_services": {"notification": {"not_notified": {"/a": {"web": "it is stopped"}}}}}
+    hostvars = {f"h{number}": variables for number in range(12)}
+    lines = run_summary(hostvars, hostvars, [step], check_mode=True, explain=True)
+    assert lines[0] == "h0 /a: web NOT notified (it is stopped)"
+    assert lines[10:] == ["and 2 more", "h10, h11: web NOT notified (it is stopped)"]
+
+
+def test_a_rotated_key_is_shown_with_the_service_that_lacks_it() -> None:
+    rotation = {
+        "removed": [],
+        "results": [],
+        "outcomes": {"/a": {"outcome": "rotated", "key_id": "new"}},
+        "not_notified": {"/a": {"web": "it is stopped"}},
+    }
+    lines = run_summary(["h"], {"h": {"keyops_rotation": rotation}}, ["rotate"])
+    assert lines == ["h /a new: rotated, web NOT notified (it is stopped)"]
+
+
 def test_a_failed_rotation_tells_whether_the_new_key_is_installed() -> None:
     error = {"class": "ServiceError"}
     rotation = {

@@ -12,7 +12,7 @@ def evaluate(active_state, failures):
     notification = service_outcomes.start([row])
     notification["expected"] = {"/www.key": ["nginx"], "/mail.key": ["postfix"]}
     after = service_states.read_states({"nginx": {"changed": False, "status": {"ActiveState": active_state}}})
-    return service_outcomes.evaluate(row, notification, failures, after, None)
+    return service_outcomes.evaluate(row, notification, service_outcomes.Round(failures, after))
 
 
 @pytest.mark.parametrize("active_state", ["failed", "inactive", "activating", "deactivating", "maintenance"])

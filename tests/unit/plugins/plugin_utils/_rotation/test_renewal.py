@@ -449,11 +449,48 @@ def test_a_service_that_we_left_failed_is_not_taken_for_stopped(site):
     assert (service.state, service.served) == ("active", [read_certificate(item)])
 
 
+@pytest.mark.system
+def test_a_service_that_exits_late_gets_its_old_key_back(site):
+    item = site.item("www", restart=["web"])
+    service = site.start(item)
+    old_id, old_certificate = read_id(item), read_certificate(item)
+
+    def exit_on_new_key():
+        if service.served != [old_certificate]:
+            service.state = "failed"
+
+    service.pass_time = exit_on_new_key
+    result = site.replace(item)
+
+    assert result["error_class"] == "ServiceError" and "web is not running. The previous key" in result["msg"]
+    assert (read_id(item), service.state, site.roles.pauses) == (old_id, "active", [10, 10])
+
+
+@pytest.mark.system
+def test_the_old_key_is_kept_until_a_reloading_unit_has_been_notified(site):
+    item = site.item("www", reload=["web"])
+    service = site.start(item)
+    old_name = f"www.key.{read_id(item)[:16]}"
+    service.state = "reloading"
+
+    result = site.replace(item)
+    assert result["error_class"] == "ServiceError" and "web cannot be notified" in result["msg"]
+    assert result["not_notified"] == {item["key"]: {"web": "it is still reloading after 60 seconds"}}
+    assert old_name in site.list_files() and service.actions == []
+
+    service.state = "active"
+    result = site.rotate(item)
+    assert list_outcomes(result) == {"www": "rotated"} and "not_notified" not in result
+    assert old_name not in site.list_files() and service.served == [read_certificate(item)]
+
+
 def test_a_service_that_was_stopped_stays_stopped_and_its_key_is_rotated(site):
     item = site.item("www", restart=["web"], verify={"command": ["false"], "timeout": 1})
     site.roles.services["web"] = service = Service(lambda: True, state="inactive")
     site.provision(item)
-    assert list_outcomes(site.replace(item)) == {"www": "rotated"} and service.actions == []
+    result = site.replace(item)
+    assert list_outcomes(result) == {"www": "rotated"} and service.actions == []
+    assert result["not_notified"] == {item["key"]: {"web": "it is stopped"}}
     assert ["verify.command was not run" in warning for warning in site.roles.warnings] == [True]
 
 

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A unit counts as served only if it was really notified, and has been seen running since."""
+
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_outcomes, service_reloads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_services
+
+KEY = "/www.key"
+
+
+class Host:
+    """One key and its units. Each call of the service manager finds a unit's next status; the last one remains."""
+
+    def __init__(self, action, statuses, verify=None, check_mode=False):
+        self.statuses = statuses
+        self.check_mode = check_mode
+        self.host = "web1"
+        self.params = {"keys": [{"key": KEY, "verify": verify}]}
+        self.row = {"key": KEY, "reload": [], "restart": [], action: list(statuses), "pending": True, "error": None}
+        self.pauses = []
+        self.notified = []
+
+    def manage(self, name, state, is_query):
+        remaining = self.statuses[name]
+        status = remaining.pop(0) if len(remaining) > 1 else remaining[0]
+        active_state, _, restarts = status.partition(" ")
+        if active_state == "unknown":
+            return {"failed": True, "msg": "no such unit"}
+        if not is_query and active_state != "reloading":  # Ansible would send a start
+            self.notified.append((name, state))
+        return {"changed": not is_query, "status": {"ActiveState": active_state, "NRestarts": restarts or "0"}}
+
+    def call(self, _step, request, **_options):
+        return SimpleNamespace(relay={KEY: request["running"]})
+
+    def notify(self, settling_time=10):
+        """Run one round, and return the key's verdict."""
+        self.notification = notification = service_outcomes.start([self.row])
+
+        def run_step(observed):
+            return {**key_services._record_attempt(self, notification, observed), "notification": notification}
+
+        pending = {"services": list(self.statuses), "notification": notification}
+        with mock.patch.object(service_reloads, "sleep", self.pauses.append):
+            result = service_reloads.reload(pending, run_step, self.manage, settling_time, self.check_mode)
+        return service_outcomes.evaluate(self.row, notification, service_outcomes.read_round(result["observed"]))
+
+
+@pytest.mark.parametrize(("action", "state"), [("reload", "reloaded"), ("restart", "restarted")])
+@pytest.mark.parametrize("statuses", [["reloading", "active"], ["active", "reloading", "active"]])
+def test_a_reloading_unit_is_notified_once_it_has_finished(action, state, statuses):
+    host = Host(action, {"web": list(statuses)})
+
+    assert host.notify(settling_time=0).failures == ()
+    assert (host.notified, host.pauses) == ([("web", state)], [1])
+
+
+@pytest.mark.parametrize("verify", [None, {"port": 443}])
+def test_units_that_keep_reloading_share_one_limit_and_do_not_hold_up_others(verify):
+    host = Host("reload", {"web": ["reloading"], "proxy": ["refreshing"], "mail": ["active"]}, verify)
+    verdict = host.notify()
+
+    assert [message.split()[2] for message in verdict.failures] == ["web", "proxy"]
+    assert not (verdict.blames_key or verdict.verifies)
+    assert (host.notified, sum(host.pauses)) == ([("mail", "reloaded")], 60)
+
+
+@pytest.mark.parametrize(
+    ("later", "verify", "failures"),
+    [
+        ("active", None, ()),
+        ("failed", None, ("web is not running",)),
+        ("reloading", None, ("web is still reloading after 60 seconds; restart it if it is stuck",)),
+        ("reloading", {"port": 443}, ()),
+    ],
+)
+def test_a_reload_counts_only_once_it_has_ended_unless_verify_decides(later, verify, failures):
+    host = Host("reload", {"web": ["active", "active", "reloading", later]}, verify)
+
+    assert host.notify().failures == failures
+
+
+@pytest.mark.parametrize("later", ["failed", "inactive", "activating", "active 1"])
+def test_a_unit_that_exits_within_the_settling_time_is_down(later):
+    host = Host("restart", {"web": ["active", "active", "active", later], "mail": ["active 3"]})
+    verdict = host.notify()
+
+    assert [message.startswith("web is not running") for message in verdict.failures] == [True]
+    assert verdict.is_down and verdict.blames_key
+    assert host.pauses == [10]
+
+
+@pytest.mark.parametrize(
+    ("action", "status", "options"),
+    [
+        ("reload", "active", {}),
+        ("restart", "inactive", {}),
+        ("restart", "active", {"verify": {"port": 443}}),
+        ("restart", "active", {"check_mode": True}),
+        ("restart", "reloading", {"check_mode": True}),
+    ],
+)
+def test_nothing_else_waits(action, status, options):
+    host = Host(action, {"web": [status]}, **options)
+    host.notify()
+
+    assert host.pauses == []
+
+
+def test_each_idle_service_has_its_reason():
+    host = Host("reload", {"a": ["inactive"], "b": ["failed"], "c": ["unknown"], "d": ["active"]})
+    host.notify()
+
+    reasons = {"a": "it is stopped", "b": "it had failed before", "c": "it is unknown"}
+    assert host.notification["not_notified"] == {KEY: reasons}
+
+
+def test_the_services_of_a_key_without_its_certificate_are_named():
+    common = {"reload": ["web"], "restart": [], "pending": False, "error": None, "key_id": "1"}
+    rows = [{**common, "key": "/ready", "version": "1"}, {**common, "key": KEY, "version": None}]
+    notification = service_outcomes.start(rows)
+    service_outcomes.note_unready_keys(notification, rows)
+
+    assert notification["not_notified"] == {KEY: {"web": "the key has no matching certificate"}}
+
+
+@pytest.mark.parametrize("seconds", [-1, 3601, float("nan")])
+def test_a_settling_time_out_of_range_is_refused(seconds):
+    with pytest.raises(OptionError, match="keyops_settling_time must be from 0 to 3600"):
+        service_reloads.check_settling_time(seconds)
