@@ -300,7 +300,7 @@ def _read_kem_recipient(recipient_info: der.Element) -> EncryptedKey:
     _version, identifier, kem, kem_ciphertext, kdf, key_size, wrap, encrypted_key = fields
 
     kem_oid = _read_supported_oid(kem, key_encapsulation.KEMS, "algorithm")
-    kdf_oid = _read_supported_oid(kdf, key_encapsulation.KDF_HASHES, "key derivation function")
+    kdf_oid = _read_supported_oid(kdf, key_encapsulation.KDFS, "key derivation function")
     wrap_oid = _read_supported_oid(wrap, key_wraps.KEY_SIZES, "key wrap algorithm")
     if key_size.integer() != key_wraps.KEY_SIZES[wrap_oid]:
         raise DataUnsupported("a KEM recipient whose key length does not match its key wrap algorithm")
@@ -308,13 +308,23 @@ def _read_kem_recipient(recipient_info: der.Element) -> EncryptedKey:
     parameters = key_encapsulation.EncapsulationParameters(
         algorithm=key_encapsulation.KEMS[kem_oid],
         ciphertext=kem_ciphertext.expect(der.OCTET_STRING).body,
-        hash_name=key_encapsulation.KDF_HASHES[kdf_oid],
+        kdf_oid=kdf_oid,
+        hash_name=_read_kdf_hash(kdf, kdf_oid),
         wrap_oid=wrap_oid,
         other_info=der.write(der.SEQUENCE, wrap.whole, key_size.whole, user_material),
     )
     recipient = _parse_recipient_id_cached(identifier.whole)
     wrapped_key = encrypted_key.expect(der.OCTET_STRING).body
     return EncryptedKey(recipient, decryptors.ML_KEM, wrapped_key, encapsulation=parameters)
+
+
+def _read_kdf_hash(kdf: der.Element, kdf_oid: bytes) -> str:
+    """Return the name of the hash algorithm in a KEM recipient's supported key derivation function."""
+    if kdf_oid != key_encapsulation.KDF3:
+        return key_encapsulation.HKDF_HASHES[kdf_oid]
+    _oid, hash_algorithm = kdf.children()
+    hash_oid = _read_supported_oid(hash_algorithm, key_encapsulation.KDF3_HASHES, "hash algorithm for KDF3")
+    return key_encapsulation.KDF3_HASHES[hash_oid]
 
 
 def _read_supported_oid(algorithm: der.Element, supported: Container[bytes], purpose: str) -> bytes:
