@@ -44,11 +44,13 @@ class FurtherKeys:
         locations: Their locations, including those of lost ones.
         replaced: The locations of those that a rotation has replaced.
         is_incomplete: Whether any is lost.
+        uses_unsupported_key: Whether the key in use cannot be read, so that the item's own key is an old one too.
     """
 
     locations: list[str] = field(default_factory=list)
     replaced: set[str] = field(default_factory=set)
     is_incomplete: bool = False
+    uses_unsupported_key: bool = False
     warnings: list[str] = field(default_factory=list)
 
 

@@ -5,6 +5,9 @@
 
 A file is replaced atomically, and only if it is unchanged since it was read. A file with an invalid line is neither
 used nor changed, because age refuses all of it.
+
+The first identity is the one in use, whatever its type. If it is unsupported, nothing is added above it, and the file's
+item stands for the first X25519 identity only so that this is archived.
 """
 
 from __future__ import annotations
@@ -33,8 +36,18 @@ class IdentityFile:
     lines: list[age.Line]
     keys: dict[str, PrivateKey]
 
+    @property
+    def unsupported_in_use(self) -> age.Line | None:
+        """The line of the identity in use, if that is post-quantum or a plugin's."""
+        for line in self.lines:
+            if line.key:
+                return None
+            if line.problem in (age.PLUGIN, age.POST_QUANTUM):
+                return line
+        return None
+
     def find(self, key: str) -> PrivateKey | None:
-        """Return the identity at a location; for any other reference to this file, the first one."""
+        """Return the identity at a location; for any other reference to this file, the first X25519 one."""
         if key.endswith(age_locations.FIRST) or not age_locations.is_identity(key):
             return next(iter(self.keys.values()), None)
         return self.keys.get(reference.parse_path(key).path)
@@ -51,6 +64,9 @@ class IdentityFile:
     def list_warnings(self) -> list[str]:
         """Return warnings about unsupported lines, and about what this collection reads although age does not."""
         warnings = [f"{text}; it is kept, and is NOT archived" for text in self.describe_unsupported()]
+        if self.unsupported_in_use and self.keys:
+            number = self.unsupported_in_use.number
+            warnings.append(f"{self.path}: no recipient is announced, because the identity in use is in line {number}")
         if any(line.problem == age.COMMENTED_OUT for line in self.lines):
             warnings.append(f"{self.path}: an archived identity counts as lost while it is commented out; remove the #")
         if self.file and self.file.content.startswith(codecs.BOM_UTF8):
@@ -69,6 +85,8 @@ class IdentityFile:
 
     def add(self, first: Sequence[PrivateKey], last: Sequence[PrivateKey], protection: safe_files.Protection) -> None:
         """Write the file with further identities at its top and its end; raise FileError if it has changed."""
+        if self.unsupported_in_use:
+            first, last = [], [*first, *last]
         content = self.file.content if self.file else b""
         for key in reversed(first):
             content = age.add_identity(content, key, first=True)

@@ -26,12 +26,14 @@ class KeyToInstall:
     Attributes:
         certificates: The DER certificate and chain that go into the key's own file, if any.
         is_in_use: Whether it must become the key in use, in a store with several keys for each item.
+        predecessors: The IDs of the keys that it has succeeded. In such a store, it takes over from any of them.
     """
 
     item: KeyItem = field(repr=False)
     recovered: RecoveredKey
     certificates: tuple[bytes, ...] = field(repr=False)
     is_in_use: bool
+    predecessors: tuple[str, ...] = ()
 
     @property
     def plaintext(self) -> PrivateKey:

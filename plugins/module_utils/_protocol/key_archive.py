@@ -109,6 +109,7 @@ class _OptionalFacts(TypedDict, total=False):
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]
     identities: list[Predecessor]  # the further age identities that no rotation has replaced
+    not_in_use: list[str]  # the ``key`` of each item whose file begins with an unsupported age identity
 
 
 class FactsReply(_OptionalFacts):

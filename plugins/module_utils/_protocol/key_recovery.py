@@ -75,6 +75,8 @@ class _OptionalRequest(TypedDict, total=False):
     chain_sources: ChainSources
     #: Report the attributes of the key files, so that the controller can compare them with a policy.
     describe_files: bool
+    #: By the ID of an age identity, the IDs of those that it has succeeded on any host.
+    predecessors: dict[str, list[str]]
 
 
 class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):

@@ -108,6 +108,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         protocol.Predecessor(index=index, certificate=key.item["certificate"], row=build_facts_row(key))
         for index, key in predecessors
     ]
+    relay["not_in_use"] = [item["key"] for item, keys in zip(items, further) if keys.uses_unsupported_key]
     relay["identities"] = []
     rows = [build_facts_row(key) for key in examined]
     for row in rows[len(items) :]:

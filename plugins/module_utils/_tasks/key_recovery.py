@@ -22,7 +22,7 @@ When all keys are recovered, it removes the ephemeral key. It also removes the e
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -181,7 +181,7 @@ def _recover(
         _write_receipts(state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
         if new_directory:
             safe_files.create_private_directory(new_directory)
-        warnings = _install(to_write, recovered, certificates, relay["in_use"])
+        warnings = _install(to_write, recovered, certificates, relay)
         recovered_certificates.write(certificates)
 
     recovered_ids = {target.key_id for target in targets} - set(refused)
@@ -209,7 +209,7 @@ def _install(
     targets: list[_KeyTarget],
     recovered: Mapping[str, approved_keys.RecoveredKey],
     certificates: Mapping[str, recovered_certificates.CertificatePlan],
-    in_use: Collection[str],
+    relay: protocol.RecoverRequest,
 ) -> list[str]:
     """Hand each store its recovered keys, and return the warnings."""
     # The stores that refuse most often come last, so that the other keys are back by then.
@@ -217,7 +217,13 @@ def _install(
     keys_by_store: dict[InstallingStore, list[KeyToInstall]] = {}
     for target in ordered:
         key_id = target.key_id
-        key = KeyToInstall(target.options, recovered[key_id], certificates[key_id].bundled, key_id in in_use)
+        key = KeyToInstall(
+            target.options,
+            recovered[key_id],
+            certificates[key_id].bundled,
+            is_in_use=key_id in relay["in_use"],
+            predecessors=tuple(relay.get("predecessors", {}).get(key_id, ())),
+        )
         keys_by_store.setdefault(target.store, []).append(key)
 
     warnings = []

@@ -9,7 +9,7 @@ Only age has the released result ``recipients``, the option ``format``, and the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
@@ -18,17 +18,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def list_recipients(
-    vault: Vault, decisions: Iterable[ArchiveDecision], written: Mapping[str, Record]
+    vault: Vault, decisions: Iterable[ArchiveDecision], written: Mapping[str, Record], not_in_use: Collection[str]
 ) -> dict[str, list[str]]:
     """Return, by the ``key`` of each identity file's item, the recipients of its archived identities.
 
     A recipient comes from a stored record, and is never a banned key's. A file is omitted if an identity is lost or
     its first one does not qualify, so that an old recipient is never taken for the one in use.
+
+    Args:
+        not_in_use: The ``key`` of each item whose file begins with an unsupported identity.
     """
     by_file: dict[str, list[ArchiveDecision]] = {}
     for decision in decisions:
@@ -46,7 +50,7 @@ def list_recipients(
             record = identity.revision if identity.state == "archived" else written.get(identity.key_id)
             if record and identity.key_id not in banned:
                 usable[identity.key_id] = age.encode_recipient(record.public_key)
-        if first.key_id in usable:
+        if first.key_id in usable and first.row["key"] not in not_in_use:
             recipients[first.row["key"]] = list(usable.values())
     return recipients
 
@@ -86,3 +90,34 @@ def is_in_use(vault: Vault, host: str, item: KeyItem, revisions: Sequence[Record
     candidates = [record for record in first_records if record.place.endswith(age_locations.FIRST)]
     candidates.sort(key=lambda record: record.created)  # within one second, the order of the notes decides
     return bool(candidates) and candidates[-1].key_id == item["key_id"]
+
+
+def find_predecessors(vault: Vault, host: str, items: Sequence[KeyItem]) -> dict[str, list[str]]:
+    """Return, by the ID of each recovered identity, the IDs of the keys that it has succeeded on any host.
+
+    A banned identity is omitted, so that it does not come into use. So is one that the host is already expected to have
+    in that file: ``is_in_use`` decides on it, and an ordinary recovery does not read the log.
+    """
+    if not items:
+        return {}
+    expected = location_notes.find_expected(vault, host)
+    key_ids = set()
+    for item in items:
+        if location_notes.normalize(age_locations.locate(item["key"], item["key_id"])) not in expected:
+            key_ids.add(item["key_id"])
+    key_ids -= bans.find(vault, key_ids)
+    if not key_ids:
+        return {}
+    replaced = rotation_events.read_replaced_keys(vault)
+    return {key_id: _trace_back(key_id, replaced) for key_id in key_ids}
+
+
+def _trace_back(key_id: str, replaced: Mapping[str, set[str]]) -> list[str]:
+    """Return the IDs of the keys that a key has replaced, directly or through others."""
+    found: set[str] = set()
+    pending = [key_id]
+    while pending:
+        earlier = replaced.get(pending.pop(), set()) - found
+        found |= earlier
+        pending += earlier
+    return sorted(found)

@@ -219,7 +219,8 @@ def run(
 
     result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
     if any(row["container"] == "age" for row in rows):  # only then does the released result have this member
-        result["recipients"] = age_identities.list_recipients(task.vault, decisions, written)
+        not_in_use = reply.relay.get("not_in_use", [])
+        result["recipients"] = age_identities.list_recipients(task.vault, decisions, written, not_in_use)
     if must_fail:
         return result | archive_results.describe_refused_identities(refused)
     _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8

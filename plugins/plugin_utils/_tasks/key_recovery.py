@@ -88,6 +88,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         chain_warnings: list[str] = []
         if any(item["certificate"] for item in other_items):
             relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
+        identities = [item for item in other_items if item["format"] == "age"]
+        relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
         if task.policy is not None:
             relay["describe_files"] = True
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):

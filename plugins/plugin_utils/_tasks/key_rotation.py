@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows, switch_guard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
@@ -368,7 +369,7 @@ def _list_replacements(
     replacements = []
     for row in rows:
         new_key_id, old_key_id = get_key_ids(row)
-        text = f"replaces {old_key_id}: {row['key']}"
+        text = rotation_events.describe_replacement(old_key_id, row["key"])
         if new_key_id not in own_ids or old_key_id not in own_ids:
             text = host_claims.label_as_claim(text)
         replacements.append((new_key_id, text))

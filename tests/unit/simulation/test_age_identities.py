@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 pytestmark = pytest.mark.needs("age")
 
 PLUGIN = b"AGE-PLUGIN-YUBIKEY-1QQQQ\n"
+POST_QUANTUM = b"AGE-SECRET-KEY-PQ-1QQQQ\n"
 HOST = {"keyops_host": "host1", "keyops_reason": "a test"}
 
 
@@ -318,6 +319,93 @@ def test_a_shared_identity_is_not_split_unasked(fleet):
     fleet.item["split_shared"] = True
     fleet.run("rotate", keyops_rotate_key_ids=key_ids, keyops_hosts="host1")
     fleet.fail("rotate", "which now has a new key", keyops_rotate_key_ids=key_ids)
+
+
+@pytest.mark.system
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("rotations", [1, 2])
+def test_a_host_shares_again_after_recovering_the_successor(fleet, rotations):
+    [old] = fleet.adopt(1)
+    other = fleet.world.add_host()
+    path = Path(shutil.copy(fleet.path, other.keys_dir))
+    other.variables["keyops_keys"] = [{**fleet.item, "key": str(path)}]
+    fleet.run("provision")
+    old_ids = fleet.key_ids
+    fleet.item["split_shared"] = True
+    for _ in range(rotations):
+        fleet.run("rotate", keyops_rotate_key_ids=fleet.key_ids[:1], keyops_hosts="host1")
+
+    variables = {**HOST, "keyops_host": other.name, "keyops_key_owner": "host1"}
+    fleet.run("request", **variables, keyops_request_keys=[{"key_id": fleet.key_ids[0], "key": str(path)}])
+    fleet.run("recover", **variables, **fleet.approve())
+    assert list_secrets(path) == [list_secrets(fleet.path)[0], old]
+    assert f"{path} is {fleet.recipients[0]}" in fleet.run("provision").screen
+    assert not fleet.run("rotate", keyops_rotate_key_ids=old_ids).changed
+
+
+@pytest.mark.system
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("first", [POST_QUANTUM, PLUGIN], ids=["post-quantum", "plugin"])
+def test_an_unsupported_first_identity_hides_the_recipients_and_prevents_rotation(fleet, first):
+    fleet.write(b"# in use\n" + first + tool("age-keygen"))
+    outcome = fleet.run("provision")
+    assert "no recipient is announced" in outcome.screen and fleet.recipients[0] not in outcome.output
+    assert fleet.simulation.ledger.observe().vault.is_archived(fleet.key_ids[0])
+    fleet.fail("rotate", "line 2 is in use", keyops_rotate_key_ids=fleet.key_ids)
+    assert list(fleet.path.parent.iterdir()) == [fleet.path]
+
+    fleet.write(fleet.path.read_bytes().replace(first, b"") + first)
+    assert "is now age1" in fleet.run("rotate", keyops_rotate_key_ids=fleet.key_ids).screen
+
+
+@pytest.mark.system
+@pytest.mark.full
+def test_nothing_is_added_above_an_unsupported_first_identity(fleet):
+    secrets = fleet.adopt(2)
+    fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    fleet.lose(secrets[0])
+    fleet.run("request", **HOST)
+    assert "line 1 stays the identity in use" in fleet.run("recover", **HOST, **fleet.approve()).screen
+    assert fleet.path.read_bytes().startswith(POST_QUANTUM) and list_secrets(fleet.path) == secrets[::-1]
+
+    fleet.lose(secrets[0])
+    fleet.item["lost"] = "replace"
+    fleet.run("provision")
+    assert fleet.path.read_bytes().startswith(POST_QUANTUM) and list_secrets(fleet.path) == secrets[1:]
+    del fleet.item["lost"]
+    assert not fleet.run("provision").changed
+
+
+@pytest.mark.system
+@pytest.mark.full
+def test_identities_below_an_unsupported_one_can_be_removed(fleet):
+    secrets = fleet.adopt(2)
+    fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    items = fleet.host.variables["keyops_keys"]
+    items.append({"key": fleet.locate(0), "state": "absent"})
+    fleet.change("provision")
+    assert list_secrets(fleet.path) == secrets[1:]
+
+    items.append({"key": fleet.locate(0), "state": "absent"})
+    fleet.fail("provision", "remove the item of the file itself")
+    items.remove(fleet.item)
+    fleet.run("provision")
+    assert fleet.path.read_bytes().startswith(POST_QUANTUM) and not list_secrets(fleet.path)
+
+
+@pytest.mark.system
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 2])
+def test_a_stolen_identity_below_an_unsupported_one_is_removed_as_the_refusal_says(fleet, count):
+    secrets = fleet.adopt(count)
+    fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    settings = {"keyops_compromised_keys": fleet.key_ids[:1], "keyops_reason": "stolen"}
+    assert "Remove the old X25519 identities" in fleet.fail("compromise", "run this again", **settings).screen
+    items = [fleet.item] if count > 1 else []
+    fleet.host.variables["keyops_keys"] = [*items, {"key": fleet.locate(0), "state": "absent"}]
+    fleet.run("provision")
+    fleet.run("compromise", **settings)
+    assert fleet.path.read_bytes().startswith(POST_QUANTUM) and list_secrets(fleet.path) == secrets[1:]
 
 
 def test_bad_input_is_refused_before_anything_changes(fleet):

@@ -39,6 +39,8 @@ class AgeStorage(FileStorage):
         """Prepare to manage identity files."""
         super().__init__(context)
         self._files: dict[str, age_files.IdentityFile] = {}
+        # By the path of a file that begins with an unsupported identity, the location that its item stands for.
+        self._first_remaining: dict[str, str] = {}
 
     def _get_file(self, spec: KeySpec) -> age_files.IdentityFile:
         """Return an identity's file as it was first read, so that all decisions are about one version of it."""
@@ -73,7 +75,14 @@ class AgeStorage(FileStorage):
             return [replace(spec, key=key, path=key) for key in present + missing] or [spec]
 
         first = next(iter(file.keys), None)
-        if first and first in listed:
+        if file.unsupported_in_use:
+            remaining = [key for key in file.keys if key not in listed]
+            if remaining:
+                self._first_remaining[spec.path] = remaining[0]
+            elif file.keys:
+                remedy = offer("remove the item of the file itself", "remove_item", key=spec.key)
+                raise OptionError(f"{spec.key}: no identity that can be archived would remain; {remedy}")
+        elif first and first in listed:
             remedy = offer(
                 "replace it with the playbook rotate first", "replace_key", key_id=file.keys[first].facts.key_id
             )
@@ -92,12 +101,13 @@ class AgeStorage(FileStorage):
             raise NotArchivedRefused(f"{'; '.join(unsupported)}. That is not archived, so nothing is removed. {remedy}")
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
-        if spec.has_lost_key and spec.lost == "replace":
+        file = self._get_file(spec)
+        if spec.has_lost_key and spec.lost == "replace" and not file.unsupported_in_use:
             return None  # otherwise an old identity could become the one in use
-        return self._describe(self._get_file(spec), spec)
+        return self._describe(file, spec)
 
     def _describe(self, file: age_files.IdentityFile, spec: KeySpec) -> ExistingKey | None:
-        key = file.find(spec.path)
+        key = file.find(self._first_remaining.get(spec.path, spec.path))
         if key is None:
             return None
         receipt = _receipts.read_receipt(self._state_dir, key.facts.key_id)

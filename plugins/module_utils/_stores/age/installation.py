@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery imp
     recovered_files,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 
 
@@ -41,7 +42,8 @@ class IdentityTargets(InstallingStore):
         return False
 
     def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
-        """Add the identities that were in use at the top of their files, and the others at the end."""
+        """Add the identities that come into use at the top of their files, and the others at the end."""
+        warnings = []
         keys_by_path: dict[str, list[KeyToInstall]] = {}
         for key in sorted(keys, key=_rank, reverse=True):
             keys_by_path.setdefault(age_locations.get_file(key.item["key"]), []).append(key)
@@ -50,10 +52,27 @@ class IdentityTargets(InstallingStore):
             file = age_files.read(path)
             # Another run may have added some.
             missing = [key for key in file_keys if not file.find(age_locations.locate(path, key.item["key_id"]))]
-            first = [key.plaintext for key in missing if key.is_in_use]
-            last = [key.plaintext for key in missing if not key.is_in_use]
+            first = _choose_first(file, missing)
+            first_ids = {key.facts.key_id for key in first}
+            last = [key.plaintext for key in missing if key.item["key_id"] not in first_ids]
             file.add(first, last, _choose_protection(file, file_keys[0].item))
-        return []
+            if first and file.unsupported_in_use:
+                warnings.append(
+                    f"{path}: line {file.unsupported_in_use.number} stays the identity in use. To use "
+                    f"{age_locations.locate(path, first[0].facts.key_id)} instead, move its line to the top"
+                )
+        return warnings
+
+
+def _choose_first(file: age_files.IdentityFile, keys: Sequence[KeyToInstall]) -> list[PrivateKey]:
+    """Return the identities for the top of a file: the one that was in use, below the successors of the first one."""
+    first = [key.plaintext for key in keys if key.is_in_use]
+    others = [key for key in keys if not key.is_in_use]
+    for key in sorted(others, key=lambda key: len(key.predecessors)):  # each follows those that it has succeeded
+        current = first[0] if first else file.find(file.path)
+        if current and current.facts.key_id in key.predecessors:
+            first.insert(0, key.plaintext)
+    return first
 
 
 def _rank(key: KeyToInstall) -> tuple[bool, str]:

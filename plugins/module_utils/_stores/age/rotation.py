@@ -8,7 +8,7 @@ The successor is an ordinary key file until the switch, which adds it at the top
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
@@ -40,6 +40,11 @@ class AgeRotation(FileRotation):
         """Take the IDs from the identities."""
         return {key.facts.key_id[:16] for key in self.list_predecessors(rotation, [])}
 
+    def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
+        """Check also that the identity in use is of the type that would replace it."""
+        _require_supported_in_use(age_files.read(rotation.location))
+        super().check_replaceable(rotation, current)
+
     def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
         """Check also that age can use the successor."""
         super().check_successor(rotation, successor)
@@ -54,6 +59,7 @@ class AgeRotation(FileRotation):
         """Make the successor the file's first identity."""
         item = rotation.item
         file = age_files.read(rotation.location)
+        _require_supported_in_use(file)
         successor, _loaded = load_validated(rotation.successor_location, None)
         if successor.facts.key_id != switch.key_id:
             raise _explain_wrong_successor(rotation.successor_location)
@@ -69,6 +75,18 @@ class AgeRotation(FileRotation):
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: Permit) -> None:
         """Refuse: finishing a rotation removes only signing keys."""
         raise AssertionError("an age identity decrypts, so only private_key removes it")
+
+
+def _require_supported_in_use(file: age_files.IdentityFile) -> None:
+    line = file.unsupported_in_use
+    if line:
+        remedy = offer(
+            "Remove the old X25519 identities instead (docs/reference/age.md#removing-identities). "
+            "To use X25519 again, move that line to the end",
+            "correct",
+        )
+        cause = f"line {line.number} is in use, and is {line.problem}"
+        raise FileError(f"{file.path}: it is not rotated, because {cause}. {remedy}")
 
 
 def _explain_wrong_successor(path: str) -> KeyExists:

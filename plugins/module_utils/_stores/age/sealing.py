@@ -36,6 +36,7 @@ class IdentityFiles(KeyFiles):
             locations=list(file.keys)[1:] + missing,
             replaced={age_locations.locate(file.path, key_id) for key_id in replaced_ids},
             is_incomplete=bool(missing),
+            uses_unsupported_key=file.unsupported_in_use is not None,
             warnings=file.list_warnings(),
         )
 
