@@ -116,7 +116,7 @@ devices:
   type: dict
   version_added: 1.1.0
 volumes:
-  description: For each host in RV(devices), the option C(volumes) of M(keyops.lifecycle.private_key_info).
+  description: By host, all devices that have a disk key, to be searched for the stolen ones. Empty if RV(devices) is.
   returned: success
   type: dict
   version_added: 1.2.0

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     slot_notes,
     volume_reports,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
@@ -42,6 +43,7 @@ def check_fleet(vault: Vault, hosts: Sequence[HostSurvey], observed: ObservedVau
             reports[host.name] = host.volumes
 
     findings = list(observed.findings)
+    banned_slots = BannedSlots(notes_by_host, observed.banned)
     states = host_states.read_all(vault, reports) if reports else {}
     for name, report in reports.items():
         notes = notes_by_host.get(name, [])
@@ -56,6 +58,7 @@ def check_fleet(vault: Vault, hosts: Sequence[HostSurvey], observed: ObservedVau
             notes = _check_host(notes, report)
             notes_by_host[name] = notes
             findings += disk_findings.evaluate_headers(name, notes, report)
+            findings += disk_findings.evaluate_slots(name, notes, report, banned_slots)
         findings += disk_findings.evaluate_notes(name, notes, observed)
 
     return replace(

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the LUKS volumes of a host that no archived disk key opens, or that could not be checked."""
+"""Find the LUKS volumes of a host that have no archived disk key, have a banned one, or could not be checked."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds as kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, STALE, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import require_text
@@ -42,12 +43,29 @@ def evaluate_notes(host: str, notes: Sequence[SlotNote], vault: ObservedVault) -
             yield _build(kinds.VOLUME_UNPROTECTED, host, note.device, detail, note.key_id, _DECLARED_SEVERITY)
 
 
+def evaluate_slots(
+    host: str, notes: Sequence[SlotNote], report: VolumeReport, banned_slots: BannedSlots
+) -> Iterator[Finding]:
+    """Yield a finding for each slot of a banned key that ``evaluate_notes`` does not report, such as another host's."""
+    seen = {(note.uuid, note.salt) for note in notes if note.state == VALID}
+    for device, header in report.headers.items():
+        for key_id, slot in banned_slots.find(header):
+            if (header["uuid"], slot["salt"]) not in seen:
+                seen.add((header["uuid"], slot["salt"]))
+                detail = f"it may open keyslot {slot['number']} of the volume {header['uuid']}"
+                yield _build(kinds.KEY_BANNED, host, device, detail, key_id)
+
+
 def evaluate_headers(host: str, notes: Sequence[SlotNote], report: VolumeReport) -> Iterator[Finding]:
     """Yield the findings about volumes that have no disk key or could not be read. ``notes`` are already checked."""
     current = [note for note in notes if note.state != FORMER]
     seen = set()
-    for note in current:
+    for note in slot_notes.find_current(notes).values():
         header = report.headers.get(note.device)
+        if header and slot_checks.is_displaced(note, header):
+            detail = f"the volume {note.uuid} is absent. {slot_notes.explain_retirement(note.uuid)}"
+            yield _build(kinds.VOLUME_NOT_CHECKED, host, note.device, detail, note.key_id)
+            continue
         if header and header["state"] in _UNREAD and headers.resolve(note.device) not in seen:
             yield _build(kinds.VOLUME_NOT_CHECKED, host, note.device, header["problem"], note.key_id)
         seen.add(headers.resolve(note.device))

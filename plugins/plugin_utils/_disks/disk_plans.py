@@ -16,7 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import De
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import STALE, SlotNote
 
 _OUTDATED = "the archive of its disk key is incomplete, or has other recovery groups or another owner"
@@ -88,6 +89,18 @@ def require_credential(disk: Disk, consequence: str) -> None:
     disk.fail(message)
 
 
+def refuse_absent_keys(state: HostDisks, key_ids: Collection[str]) -> None:
+    """Fail each device at which the volume of a key that is named for rotation has given way to another."""
+    for disk in state.disks:
+        for note in state.list_absent_notes(disk):
+            if note.key_id in key_ids:
+                remedy = offer(f"Attach the volume {note.uuid}", "attach_disk", device=note.device, uuid=note.uuid)
+                disk.fail(
+                    f"the disk key {note.key_id[:16]} was not replaced, because its volume is absent. {remedy}, and "
+                    f"run again. {slot_notes.explain_retirement(note.uuid)}"
+                )
+
+
 def _find_reason(note: SlotNote | None, facts: KeyFacts, rotation: Rotation) -> str:
     if note is None:
         return "it has no disk key"
@@ -114,8 +127,8 @@ def _evaluate_absent(disk: Disk, urgent_ids: Collection[str]) -> None:
         remedy = offer("Attach it, or correct device in keyops_disks", "attach_disk", device=disk.item["device"])
         disk.fail(f"the device is absent, and has no disk key. {remedy}")
     elif disk.previous.key_id in urgent_ids or disk.previous.state == STALE:
-        remedy = offer("Attach it, and run again", "attach_disk", device=disk.item["device"])
-        disk.fail(f"the device is absent. {remedy}; if it no longer exists, set retired: true in keyops_disks")
+        remedy = offer("Attach it, and run again", "attach_disk", device=disk.item["device"], uuid=disk.previous.uuid)
+        disk.fail(f"the device is absent. {remedy}. {slot_notes.explain_retirement(disk.previous.uuid)}")
 
 
 def _refuse_duplicates(disks: Sequence[Disk]) -> None:

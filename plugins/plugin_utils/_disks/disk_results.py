@@ -11,9 +11,10 @@ from collections.abc import Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row, Slot
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row, Slot, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import STALE, SlotNote
 
@@ -109,22 +110,25 @@ def _build_diff(disk: Disk, row: Row) -> Diff:
 
 def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
     device = disk.item["device"]
-    if disk.volume["state"] == "absent" and not disk.error:
+    if disk.volume["state"] == "absent" and disk.previous and not disk.error:
         pending = f", although {disk.reason}" if disk.reason else ""
-        yield f"not checked, because the device is absent{pending}. If it is gone, set retired: true in keyops_disks"
+        yield f"not checked, because the device is absent{pending}. {slot_notes.explain_retirement(disk.previous.uuid)}"
+    for note in state.list_absent_notes(disk):
+        yield f"the volume {note.uuid} is absent, and was not checked. {slot_notes.explain_retirement(note.uuid)}"
     if disk.volume["needs_repair"]:
         yield f"one of the two copies of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
     for slot in state.list_unrecorded_slots(disk):
-        yield _explain_unrecorded(device, slot, slot["key_id"] in state.exposed_ids)
+        yield _explain_unrecorded(disk.volume, slot, slot["key_id"] in state.exposed_ids)
 
 
-def _explain_unrecorded(device: str, slot: Slot, is_exposed: bool) -> str:
+def _explain_unrecorded(volume: Volume, slot: Slot, is_exposed: bool) -> str:
+    device = volume["device"]
     text = (
         f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
         "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted run."
     )
     if is_exposed:
         text += " That key was RELEASED OR COMPROMISED, and may still open this volume."
-    remedy = offer("remove the keyslot", "remove_slot", device=device, slot=str(slot["number"]))
+    remedy = offer("remove the keyslot", "remove_slot", device=device, uuid=volume["uuid"], slot=str(slot["number"]))
     command = f"cryptsetup luksKillSlot {headers.quote(device)} {slot['number']}"
     return f"{text} Unless you have put your own passphrase into it, {remedy}: {command}"

@@ -69,7 +69,8 @@ class HostDisks:
     def __init__(self, items: Sequence[DiskItem], volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> None:
         """Compare the notes with ``volumes``, which has the header of each item."""
         by_device = {volume["device"]: volume for volume in volumes}
-        active = [item for item in items if not item["retired"] or _is_still_here(by_device[item["device"]], notes)]
+        checked = slot_checks.check(notes, [by_device[item["device"]] for item in items if not item["retired"]])
+        active = [item for item in items if not item["retired"] or _is_still_here(item["device"], volumes, checked)]
         self.disks = [Disk(item, by_device[item["device"]]) for item in active]
         self._stored = list(notes)
         self.notes = slot_checks.check(notes, [disk.volume for disk in self.disks])
@@ -80,6 +81,7 @@ class HostDisks:
                 self.retired[item["device"]] = self._retire(item["device"])
         for disk in self.disks:
             disk.previous = self.find_note(disk)
+        self._retire_vacated_devices()
 
     @property
     def has_unsaved_notes(self) -> bool:
@@ -87,11 +89,22 @@ class HostDisks:
         return self.notes != self._stored
 
     def find_note(self, disk: Disk) -> SlotNote | None:
-        """Return the note of a disk's newest key, unless all its keys are former ones."""
-        for note in reversed(self.notes):
-            if note.device == disk.item["device"] and note.state != FORMER:
+        """Return the note of the newest key of a disk's volume, unless all its keys are former ones."""
+        for note in reversed(self.list_notes(disk)):
+            if note.state != FORMER:
                 return note
         return None
+
+    def list_notes(self, disk: Disk) -> list[SlotNote]:
+        """Return the notes of the volume at a device or, if it shows none, of all that were last seen there."""
+        at_device = [note for note in self.notes if note.device == disk.item["device"]]
+        return [note for note in at_device if not slot_checks.is_displaced(note, disk.volume)]
+
+    def list_absent_notes(self, disk: Disk) -> list[SlotNote]:
+        """Return the newest note of each other volume that was last seen at a disk's device."""
+        own_uuid = disk.previous.uuid if disk.previous else disk.volume["uuid"]
+        current = slot_notes.find_current(self.notes).values()
+        return [note for note in current if note.device == disk.item["device"] and note.uuid != own_uuid]
 
     def build_change(self, disk: Disk, keeps_current: bool) -> Change:
         """Return the request for a disk. Its recorded slots are obsolete, except possibly that of the current key."""
@@ -142,18 +155,32 @@ class HostDisks:
         self._stored = list(self.notes)
 
     def _retire(self, device: str) -> bool:
-        """Mark the keys of a device as former ones, and return whether it had others."""
-        path = headers.resolve(device)
-        declared = {disk.item["device"] for disk in self.disks}
+        """Mark the keys of a device or a UUID as former ones, and return whether it had others."""
+        attached = {disk.volume["uuid"] for disk in self.disks}
         changed = False
         for index, note in enumerate(self.notes):
-            names = (headers.resolve(note.device), headers.resolve(f"UUID={note.uuid}"))
-            if path in names and note.state != FORMER and note.device not in declared:
+            if _is_named(device, note.device, note.uuid) and note.state != FORMER and note.uuid not in attached:
                 self.notes[index] = replace(note, state=FORMER, problem="")
                 changed = True
         return changed
 
+    def _retire_vacated_devices(self) -> None:
+        """Treat an absent device as retired if items have retired its volumes by UUID."""
+        for disk in list(self.disks):
+            if disk.volume["state"] != "absent" or disk.previous or disk.item["retired"]:
+                continue
+            notes = self.list_notes(disk)
+            if any(_is_named(name, note.device, note.uuid) for name in self.retired for note in notes):
+                self.disks.remove(disk)
+                self.retired[disk.item["device"]] = False
 
-def _is_still_here(volume: Volume, notes: Sequence[SlotNote]) -> bool:
+
+def _is_named(name: str, device: str, uuid: str) -> bool:
+    """Return whether an item's ``device`` names a volume, by its device or by its UUID."""
+    return headers.resolve(name) in (headers.resolve(device), headers.resolve(f"UUID={uuid}"))
+
+
+def _is_still_here(name: str, volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> bool:
     """Return whether a device has the slot of a key in use. Retiring it would hide that the key opens the volume."""
-    return any(note.state != FORMER and slot_checks.find_slot(note, volume) for note in notes)
+    named = [volume for volume in volumes if _is_named(name, volume["device"], volume["uuid"])]
+    return any(note.state != FORMER and slot_checks.find_slot(note, volume) for volume in named for note in notes)

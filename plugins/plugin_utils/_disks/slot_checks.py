@@ -4,7 +4,8 @@
 
 """Compare the headers that a host reports with the keyslots that were recorded for it.
 
-The header's token is no evidence: it survives a change of the slot's passphrase.
+The header's token is no evidence: it survives a change of the slot's passphrase. Nor is the device's name: a note
+whose device has another UUID describes an absent volume, which may return.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ _SLOT_FIELDS = {"number": int, "salt": str, "area": str, "is_usable": bool, "key
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _SALT = re.compile(r"[A-Za-z0-9+/=]{1,200}")
 _MAX_SLOTS = 32
+_NO_HEADER = "the device no longer has a LUKS2 header"
 
 
 def read_volumes(reported: object, devices: Sequence[str]) -> list[Volume]:
@@ -70,14 +72,11 @@ def check(notes: Sequence[SlotNote], volumes: Sequence[Volume]) -> list[SlotNote
     A former key whose slot is found is valid again, so the caller omits retired volumes.
     """
     checked = [_check_note(note, volumes) for note in notes]
-    protected: set[str] = set()
-    for note in checked:
-        if note.state == VALID:
-            protected.update((note.uuid, note.device))
+    protected = {note.uuid for note in checked if note.state == VALID}
 
     settled = []
     for note in checked:
-        if note.state == STALE and protected.intersection((note.uuid, note.device)):
+        if note.state == STALE and note.uuid in protected:
             settled.append(replace(note, state=FORMER, problem=""))
         else:
             settled.append(note)
@@ -94,6 +93,11 @@ def find_slot(note: SlotNote, volume: Volume) -> Slot | None:
     return None
 
 
+def is_displaced(note: SlotNote, volume: Volume) -> bool:
+    """Return whether a device has another volume than the note's."""
+    return volume["state"] == "luks2" and volume["uuid"] != note.uuid
+
+
 def _check_note(note: SlotNote, volumes: Sequence[Volume]) -> SlotNote:
     at_device = [volume for volume in volumes if volume["device"] == note.device]
     with_uuid = [volume for volume in (*at_device, *volumes) if volume["uuid"] == note.uuid]
@@ -105,18 +109,19 @@ def _check_note(note: SlotNote, volumes: Sequence[Volume]) -> SlotNote:
     if not candidates or note.state == FORMER:
         return note
     volume = candidates[0]
-    if volume["state"] in ("absent", "unreadable"):
+    if is_displaced(note, volume) and note.problem == _NO_HEADER:
+        # The device without a header may have been this other disk, before it was formatted.
+        return replace(note, state=VALID, problem="", is_checked=False)
+    if is_displaced(note, volume) or volume["state"] in ("absent", "unreadable"):
         return replace(note, is_checked=False)
+    if volume["state"] != "luks2":
+        return replace(note, state=STALE, problem=note.problem or _NO_HEADER, is_checked=True)
     problem = _describe_difference(note, volume)
     return replace(note, device=volume["device"], state=STALE, problem=problem, is_checked=True)
 
 
 def _describe_difference(note: SlotNote, volume: Volume) -> str:
-    """Return how a volume differs from the one on which a key was tested, or an empty string."""
-    if volume["state"] != "luks2":
-        return "the device no longer has a LUKS2 header"
-    if volume["uuid"] != note.uuid:
-        return "the device has another UUID"
+    """Return how the note's volume has changed since its key was tested, or an empty string."""
     if volume["digest"] != note.digest:
         return "the volume was re-encrypted"
     slot = find_slot(note, volume)

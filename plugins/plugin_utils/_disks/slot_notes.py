@@ -25,7 +25,7 @@ VALID = "valid"
 STALE = "stale"
 FORMER = "former"
 
-#: The number of former keys that are remembered for each device, in case a backup of its header is restored.
+#: The number of former keys that are remembered for each volume, in case a backup of its header is restored.
 _MAX_FORMER = 8
 
 
@@ -41,7 +41,7 @@ class SlotNote:
         generation: It is greater than that of the host's earlier notes.
         state: VALID if the slot matched; STALE if not, and the volume has no other key; otherwise FORMER.
         problem: What differs, for a stale key.
-        is_checked: Whether the device could be read in the last run.
+        is_checked: Whether the volume could be read in the last run.
     """
 
     key_id: str
@@ -91,6 +91,11 @@ def find_current(notes: Iterable[SlotNote]) -> dict[str, SlotNote]:
     return {note.uuid: note for note in notes if note.state != FORMER}
 
 
+def explain_retirement(uuid: str) -> str:
+    """Return the advice for an absent volume. It names the UUID, because other volumes may use the same device."""
+    return f"If it is gone, add {{device: UUID={uuid}, retired: true}} to keyops_disks"
+
+
 def _parse(entries: journal.Entries) -> list[SlotNote]:
     """Return a journal's notes, oldest first. An invalid one is omitted, so its key counts as untested."""
     notes = []
@@ -112,7 +117,7 @@ def _drop_oldest(notes: Sequence[SlotNote]) -> list[SlotNote]:
     kept = []
     for note in reversed(notes):
         if note.state == FORMER:
-            former_counts[note.device] += 1
-        if note.state != FORMER or former_counts[note.device] <= _MAX_FORMER:
+            former_counts[note.uuid] += 1
+        if note.state != FORMER or former_counts[note.uuid] <= _MAX_FORMER:
             kept.append(note)
     return kept

@@ -5,7 +5,8 @@
 """Report what has become of stolen disk keys.
 
 A key counts as replaced only if this run has read its volume's header, the key's slot is gone, and a tested key that is
-not stolen has a slot. Notes alone cannot show that: a retired or converted slot still opens the volume.
+not stolen has a slot. Notes alone cannot show that: a retired or converted slot still opens the volume. A
+slot on any other volume that was searched is left to the operator, and the incident stays open until it is gone.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import hea
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes, volume_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
@@ -71,10 +73,21 @@ def list_devices(survey: Survey, key_ids: Collection[str]) -> dict[str, list[str
     return {host: sorted(names) for host, names in devices.items()}
 
 
+def list_devices_to_search(survey: Survey, key_ids: Collection[str]) -> dict[str, list[str]]:
+    """Return, by host, the recorded devices that may have a stolen key's slot; none unless a disk key is stolen."""
+    devices = list_devices(survey, key_ids)
+    if not devices:
+        return {}
+    for host, notes in survey.slot_notes.items():
+        devices[host] = sorted({*devices.get(host, ()), *volume_reports.list_devices((), notes)})
+    return devices
+
+
 def evaluate(vault: Vault, survey: Survey, key_ids: Collection[str], searches: Mapping[str, HostSurvey]) -> DiskOutcome:
-    """Compare the disk keys among the stolen keys with the headers that their own hosts have reported."""
+    """Compare the disk keys among the stolen keys with the headers that the hosts have reported."""
     outcome = DiskOutcome()
-    for key in _list_stolen(survey, key_ids):
+    stolen = {key.key_id: key for key in _list_stolen(survey, key_ids)}
+    for key in stolen.values():
         host_state = host_states.read(vault, key.host)
         reported = _list_headers(searches.get(key.host))
         volumes = [volume for volume in reported if volume["uuid"] == key.uuid]
@@ -86,6 +99,10 @@ def evaluate(vault: Vault, survey: Survey, key_ids: Collection[str], searches: M
             outcome.others.append(f"{key.name}: the volume was not seen, so the key may still open it")
             if key.is_in_use:
                 outcome.steps.append(_explain_unseen(key, has_answered=bool(reported)))
+
+    banned_slots = BannedSlots(survey.slot_notes, stolen)
+    for host, search in searches.items():
+        _evaluate_other_volumes(host, _list_headers(search), stolen, banned_slots, outcome)
     return outcome
 
 
@@ -105,11 +122,7 @@ def describe_exposure(survey: Survey, key_id: str) -> str:
             if key.note and note.digest == key.note.digest and note.state != FORMER and is_other_volume:
                 clones.add(f"{host}:{note.device}")
     if clones:
-        text += (
-            f" These volumes have their own disk keys, but the same volume key: {', '.join(sorted(clones))}. One that "
-            "was cloned or moved after the enrolment, or whose host was renamed, also has the stolen key's slot: "
-            "provision prints the command that removes it."
-        )
+        text += f" These volumes have their own disk keys, but the same volume key: {', '.join(sorted(clones))}."
     return text
 
 
@@ -137,7 +150,7 @@ def _evaluate_seen(
         for slot in volume["slots"]:
             if slot["key_id"] in marks:
                 outcome.others.append(f"{key.name}: it may open keyslot {slot['number']}, which is not as recorded")
-                outcome.steps.append(_explain_removal(key, volume["device"], slot["number"]))
+                outcome.steps.append(_explain_removal(key.host, volume, slot["number"]))
                 return
 
     checked = slot_checks.check(key.volume_notes, volumes)
@@ -147,17 +160,42 @@ def _evaluate_seen(
         outcome.others.append(f"{key.name}: no keyslot is marked or recorded as this key's")
 
 
-def _explain_removal(key: _StolenKey, device: str, number: int) -> str:
-    text = f"Remove keyslot {number} of {key.name}"
-    remove = offer(text, "remove_slot", host=key.host, device=device, slot=str(number))
+def _evaluate_other_volumes(
+    host: str,
+    volumes: Sequence[Volume],
+    stolen: Mapping[str, _StolenKey],
+    banned_slots: BannedSlots,
+    outcome: DiskOutcome,
+) -> None:
+    """Report the slots that stolen keys have on a host's volumes other than their own."""
+    seen = set()
+    for volume in volumes:
+        name = escape_controls(f"{host}:{volume['device']}")
+        if volume["state"] == "unreadable":
+            outcome.others.append(f"{name} was not searched for their keyslots: {escape_controls(volume['problem'])}")
+        for key_id, slot in banned_slots.find(volume):
+            key = stolen[key_id]
+            identity = (volume["uuid"], slot["salt"])  # a volume can be listed under several names
+            if (host, volume["uuid"]) != (key.host, key.uuid) and identity not in seen:
+                seen.add(identity)
+                outcome.others.append(f"{key.name}: it may also open keyslot {slot['number']} of {name}")
+                outcome.steps.append(_explain_removal(host, volume, slot["number"]))
+
+
+def _explain_removal(host: str, volume: Volume, number: int) -> str:
+    device = volume["device"]
+    text = escape_controls(f"Remove keyslot {number} of the volume {volume['uuid']} on {host}")
+    remove = offer(text, "remove_slot", host=host, device=device, uuid=volume["uuid"], slot=str(number))
     command = escape_controls(f"cryptsetup luksKillSlot {headers.quote(device)} {number}")
     return f"{remove} with {command}, which asks for the passphrase of another slot, and run this again."
 
 
 def _explain_unseen(key: _StolenKey, has_answered: bool) -> str:
     if has_answered:
-        attach = offer(f"Attach {key.name}", "attach_disk", host=key.host, device=key.device)
-        return f"{attach} or, if it no longer exists, list it in keyops_disks with retired: true. Run this again."
+        attach = offer(
+            f"Attach the volume of {key.name}", "attach_disk", host=key.host, device=key.device, uuid=key.uuid
+        )
+        return f"{attach}. {slot_notes.explain_retirement(key.uuid)}. Run this again."
     reach = offer(f"Include the host of {key.name}", "reach_host", host=key.host)
     text = "if it is gone or renamed, run retire_host with keyops_host_is_gone=true"
     retire = offer(text, "retire_if_gone", host=key.host)

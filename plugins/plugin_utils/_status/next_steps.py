@@ -114,7 +114,7 @@ def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
 
 def _recommend_for_volumes(counts: Mapping[str, int]) -> Iterator[_Step]:
     credential = "Each needs passphrase or key_file in keyops_disks"
-    gone = "List a volume that no longer exists with retired: true"
+    gone = "List a volume that no longer exists as UUID=... with retired: true"
     if any(counts[state] for state in volume_states.FAILING):
         text = offer("Enrol new disk keys for the unprotected volumes", "run", playbook="provision")
         yield _Step(f"{text}. {credential}. {gone}.", "provision")

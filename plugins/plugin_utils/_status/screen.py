@@ -60,7 +60,7 @@ _EXPIRY_TEXTS = {
 }
 _KEYSLOT_TEXTS = {
     "valid": "unchanged at the last check",
-    "not_checked": "not checked: the device was absent or unreadable",
+    "not_checked": "not checked: the volume was absent or unreadable",
     "stale": "STALE: it has changed, so the key may not open the volume; run the playbook provision",
     "former": "no longer checked: the key was replaced, or its volume was retired",
     "untested": "none is recorded, so the key may not open the volume",

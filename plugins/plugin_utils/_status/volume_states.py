@@ -58,8 +58,8 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
                 _find_loss(note, survey) or _find_exposure(opening_ids, banned, releases) or _read_check(note)
             )
             if state in _NEEDS_NEW_KEY and not note.is_checked:
-                remedy = offer("attach it before the next run", "attach_disk", host=host, device=note.device)
-                detail += f"; the device was absent or unreadable, so {remedy}"
+                remedy = offer("attach it before the next run", "attach_disk", host=host, device=note.device, uuid=uuid)
+                detail += f"; the volume {uuid} was absent or unreadable, so {remedy}"
             rows[host, uuid] = VolumeRow(
                 host=host, uuid=uuid, device=note.device, key_id=note.key_id, state=state, detail=detail
             )
@@ -99,7 +99,7 @@ def _list_archived(survey: Survey) -> Iterator[VolumeRow]:
 def _find_loss(note: SlotNote, survey: Survey) -> tuple[str, str] | None:
     """Return the state and its cause if a volume's newest key does not protect it."""
     if note.state == slot_notes.FORMER:
-        return WITHDRAWN, "it was retired, or its device has another volume"
+        return WITHDRAWN, "it was retired"
     if note.state == slot_notes.STALE:
         return STALE, f"its disk key is stale: {note.problem}"
     assessed = survey.keys.get(note.key_id)
@@ -122,4 +122,4 @@ def _find_exposure(
 def _read_check(note: SlotNote) -> tuple[str, str]:
     if note.is_checked:
         return PROTECTED, ""
-    return NOT_CHECKED, "the device was absent or unreadable"
+    return NOT_CHECKED, f"the volume {note.uuid} was absent or unreadable"

@@ -77,6 +77,8 @@ def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -
     _refuse_stale_vault(task, state, present)
     warnings += _enrol(task, state, [disk for disk in present if disk.reason and not disk.error])
     _remove_old_slots(task, state, present)
+    if rotation:
+        disk_plans.refuse_absent_keys(state, rotation.key_ids)
     if not (rotation and rotation.is_partial):
         state.exposed_ids = _find_exposed(task, state, rotation)
         notes = state.list_undeclared_notes()
@@ -114,8 +116,8 @@ def _select(state: HostDisks, rotation: Rotation | None) -> list[Disk]:
     """Return the disks to work on. In an incident, these are only those that have had a stolen key."""
     if not (rotation and rotation.compromised):
         return state.disks
-    devices = {note.device for note in state.notes if note.key_id in rotation.compromised}
-    return [disk for disk in state.disks if disk.item["device"] in devices]
+    stolen = rotation.compromised
+    return [disk for disk in state.disks if any(note.key_id in stolen for note in state.list_notes(disk))]
 
 
 def _read_key_facts(task: _Task, disks: Sequence[Disk], rotation: Rotation | None) -> tuple[KeyFacts, list[str]]:

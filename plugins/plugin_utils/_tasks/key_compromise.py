@@ -110,7 +110,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
         "fleet": fleet,
         "affected_hosts": _list_affected_hosts(task, key_ids, copies, devices),
         "devices": devices,
-        "volumes": {name: {"devices": paths, "declared_as": "keyops_disks"} for name, paths in devices.items()},
+        "volumes": stolen_disk_keys.list_devices_to_search(survey, key_ids),
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
         "revocation_reason": "keyCompromise",

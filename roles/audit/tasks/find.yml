@@ -8,8 +8,12 @@
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
     search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_keys}) }}"
     tokens: "{{ keyops_audit_tokens }}"
-    volumes: "{{ hostvars.localhost.__keyops_compromise.volumes[inventory_hostname] | default(omit) }}"
+    volumes: >-
+      {{ {'devices': __keyops_recorded[inventory_hostname] | default([]), 'declared_as': 'keyops_disks', 'crypttab': keyops_audit_crypttab}
+         if __keyops_recorded else omit }}
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+  vars:
+    __keyops_recorded: "{{ hostvars.localhost.__keyops_compromise.volumes | default({}) }}"
   register: __keyops_searched
   ignore_unreachable: true
   failed_when: false  # the callers report a failed search for its host, and go on with the others

@@ -233,7 +233,7 @@ class Host:
     def add_volume(self) -> Volume:
         """Format a LUKS volume, and declare it."""
         self.volume = Volume(self.directory.with_suffix(".img"))
-        self.variables["keyops_disks"] = [self.volume.item]
+        self.variables["keyops_disks"] = self.volume.items
         return self.volume
 
     def has_attached_volume(self) -> bool:

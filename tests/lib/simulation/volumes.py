@@ -13,10 +13,11 @@ from luks import luks_images
 
 
 class Volume:
-    """One image.
+    """One device, with its image and possibly a second one that is off site.
 
     Attributes:
         item: Its item of ``keyops_disks``.
+        items: The host's ``keyops_disks``, which also has the retired UUIDs.
     """
 
     def __init__(self, path: Path) -> None:
@@ -24,6 +25,8 @@ class Volume:
         luks_images.create(path, slots=16)
         self.path = path
         self.item = {"device": str(path), "passphrase": luks_images.PASSPHRASE}
+        self.items = [self.item]
+        self._off_site_path = path.with_suffix(".off-site")
         self._detached_path = path.with_suffix(".detached")
         self._tested: dict[tuple, bool] = {}
         self._content = b""
@@ -36,10 +39,32 @@ class Volume:
 
     def set_attached(self, is_attached: bool) -> None:
         """Plug the device in, or unplug it."""
-        if is_attached and not self.is_attached:
+        if is_attached and self._detached_path.exists():
             self._detached_path.rename(self.path)
         elif self.is_attached and not is_attached:
             self.path.rename(self._detached_path)
+
+    def read_off_site_uuid(self) -> str | None:
+        """Return the UUID of the image that is off site, if there is one."""
+        return luks_images.read_uuid(self._off_site_path) if self._off_site_path.exists() else None
+
+    def swap(self) -> None:
+        """Exchange the attached image for the one that is off site, which is new the first time."""
+        if not self._off_site_path.exists():
+            luks_images.create(self._off_site_path, slots=16)
+        self.set_attached(False)
+        self.bring_back()
+        self._detached_path.rename(self._off_site_path)
+
+    def bring_back(self) -> None:
+        """Attach the image that is off site to the empty device."""
+        self._off_site_path.rename(self.path)
+
+    def retire(self, uuid: str) -> None:
+        """Declare that a volume has left the host."""
+        item = {"device": f"UUID={uuid}", "retired": True}
+        if item not in self.items:
+            self.items.append(item)
 
     def read_version(self) -> bytes:
         """Return a value that changes with the image."""

@@ -46,19 +46,66 @@ def test_a_stolen_key_is_reported_as_replaced_only_once_its_slot_is_gone(disk_si
     passphrase = disk_site.item.pop("passphrase")
     assert "NOT replaced:" in report_theft(disk_site, succeeds=False)
     assert disk_site.read_states() == ["banned", "protected"]
-    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")]
+    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")] * 2
     disk_site.item["retired"] = True
     assert "is not retired" in disk_site.run("provision", succeeds=False).message
-    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")]
+    assert disk_site.audit(succeeds=False) == [("KL043", "data.img")] * 2
     assert disk_site.read_states() == ["banned", "protected"]
     assert "NOT replaced:" in report_theft(disk_site, succeeds=False)
 
     disk_site.item.update(passphrase=passphrase, retired=False)
-    report = report_theft(disk_site)
+    report = report_theft(disk_site, succeeds=False)
+    assert f"luksKillSlot {clone['device']} 1" in report
     assert "Replaced:" in report and "Only re-encryption" in report and "same volume key: host2:" in report
     assert luks_images.list_slots(disk_site.image) == [0, 2]
     assert luks_images.read_metadata(clone["device"]) == clone_header
     assert disk_site.read_states() == ["protected", "protected"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("listed_in", ["crypttab", "keyops_disks", "the vault"])
+def test_a_stolen_key_fails_compromise_and_audit_while_a_moved_disk_has_its_slot(disk_site, listed_in):
+    host, item = disk_site.add_host(clone_of=disk_site.image)
+    disk_site.image.unlink()
+    disk_site.item["retired"] = True
+    if listed_in == "the vault":
+        disk_site.run("provision")
+    if listed_in != "keyops_disks":
+        del host.variables["keyops_disks"]
+    if listed_in == "crypttab":
+        luks_images.cryptsetup("token", "remove", "--token-id=0", item["device"])
+        crypttab = disk_site.world.desk / "crypttab"
+        crypttab.write_text(f"data {item['device']}\n")
+        disk_site.world.variables["keyops_audit_crypttab"] = str(crypttab)
+        disk_site.host.variables["keyops_audit_crypttab"] = ""
+
+    assert f"luksKillSlot {item['device']} 1" in report_theft(disk_site, succeeds=False)
+    assert ("KL043", "data.img") in disk_site.audit(succeeds=False)
+    luks_images.kill_slot(item["device"], 1)
+    report_theft(disk_site)
+    assert ("KL043", "data.img") not in disk_site.audit(succeeds=None)
+
+
+def test_a_disk_that_takes_turns_keeps_its_key_until_its_uuid_is_retired(disk_site):
+    first = disk_site.image.read_bytes()
+    retirement = {"device": f"UUID={luks_images.read_uuid(disk_site.image)}", "retired": True}
+    luks_images.create(disk_site.image)
+    assert disk_site.audit(succeeds=False) == [("KL046", "data.img"), ("KL047", "data.img")]
+    assert retirement["device"] in disk_site.run("provision").screen
+    assert sorted(disk_site.read_states()) == ["not_checked", "protected"]
+    assert "only copy of the disk key" in request_destruction(disk_site, succeeds=False).message
+    assert "volume is absent" in disk_site.run("rotate", succeeds=False, rotate_key_ids=[disk_site.key_id]).message
+
+    second = disk_site.image.read_bytes()
+    disk_site.image.write_bytes(first)
+    assert not disk_site.run("provision").changed
+    disk_site.host.variables["keyops_disks"].append(retirement)
+    assert "is not retired" in disk_site.run("provision", succeeds=False).message
+
+    disk_site.image.write_bytes(second)
+    assert disk_site.run("provision").changed
+    assert sorted(disk_site.read_states()) == ["protected", "withdrawn"]
+    assert "1 keys are left out" in request_destruction(disk_site, succeeds=True).screen
 
 
 def test_a_stolen_key_whose_slot_has_another_salt_is_left_to_the_operator(disk_site):

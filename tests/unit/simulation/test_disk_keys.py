@@ -157,7 +157,6 @@ def convert_key(server):
         (reuse_slot, "removed or changed", 3),
         (lambda server: luks_images.damage_slot(server.image, 1), "damaged", 2),
         (lambda server: cryptsetup("config", "--key-slot=1", "--priority=ignore", server.image), "disabled", 2),
-        (lambda server: luks_images.create(server.image), "another UUID", 2),
     ],
 )
 def test_a_stale_key_is_noticed_and_replaced(server, invalidate, problem, slot_count):
@@ -220,6 +219,25 @@ def test_an_absent_device_is_not_checked_until_it_is_retired(server):
     assert "absent" in server.run("rotate", keyops_rotate_key_ids=[server.note.key_id]).message
 
     server.item["retired"] = True
+    assert server.succeed().changed
+    assert not server.succeed().changed
+    assert server.note.state == "former"
+
+
+def test_a_blank_disk_at_the_device_does_not_end_the_absent_ones_protection(server):
+    luks_images.overwrite(server.image, 0, 1 << 20)
+    assert not server.run().succeeded
+    luks_images.create(server.image)
+    server.succeed()
+    with server.open_vault() as vault:
+        notes = slot_notes.read(vault, ["host1"])["host1"]
+    assert [(note.state, note.is_checked) for note in notes] == [("valid", False), ("valid", True)]
+
+
+@pytest.mark.full
+def test_an_absent_device_is_retired_with_its_only_volume(server):
+    server.image.unlink()
+    server.host.variables["keyops_disks"].append({"device": f"UUID={server.note.uuid}", "retired": True})
     assert server.succeed().changed
     assert not server.succeed().changed
     assert server.note.state == "former"

@@ -53,6 +53,7 @@ ALL = (
     disks.check_volumes_stay_openable,
     disks.check_success_means_protected,
     disks.check_stolen_disk_keys,
+    disks.check_audit_finds_banned_disk_keys,
     agents.check_former_agents,
     agents.check_holds,
     sharing.check_same_certificate,

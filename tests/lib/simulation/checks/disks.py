@@ -39,15 +39,33 @@ def check_success_means_protected(step: Transition) -> Iterator[str]:
         can_open = step.after.vault.can_open(key.key_id, step.world.office.list_current())
         require(can_open, "1: false success", f"today's agents cannot recover {key.name}")
         yield f"1: a volume is protected after {step.run.playbook} has succeeded"
+        absent = rows.get((host.name, host.volume.read_off_site_uuid()))
+        if absent:
+            require(absent["state"] not in ("withdrawn", "protected"), "1: absent volume's status", str(absent))
+            yield "1: a volume that is off site still counts"
 
 
 def check_stolen_disk_keys(step: Transition) -> Iterator[str]:
-    """Require that a stolen disk key no longer opens its host's volume once ``compromise`` has succeeded."""
+    """Require that a stolen disk key opens no host's volume once ``compromise`` has succeeded."""
     if not step.is_success_of("compromise") or "keyops_compromised_keys" not in step.run.variables:
         return
     for host in step.world.hosts:
         if host.is_out_of_service or not host.has_attached_volume():
             continue
-        for key in set(step.list_reported_keys()).intersection(step.ledger.list_disk_keys(step.after, host)):
-            require(not host.volume.opens(key.disk_key), "4: stolen disk key", f"{key.name} opens its volume")
-            yield "4: a stolen disk key opens nothing"
+        for key in step.list_reported_keys():
+            if key.disk_key and key.key_id in step.after.vault.records:
+                require(not host.volume.opens(key.disk_key), "4: stolen disk key", f"{key.name} opens {host.name}")
+                yield "4: a stolen disk key opens nothing"
+
+
+def check_audit_finds_banned_disk_keys(step: Transition) -> Iterator[str]:
+    """Require that no banned disk key opens an attached volume once the audit has succeeded."""
+    if not step.is_success_of("audit"):
+        return
+    vault = step.after.vault
+    banned = [key for key in step.ledger.keys.values() if key.disk_key and vault.has(f"freezes/ban/{key.key_id}")]
+    for host in step.list_hosts():
+        if host.is_reachable and host.has_attached_volume() and not vault.is_out_of_service(host.name):
+            for key in banned:
+                require(not host.volume.opens(key.disk_key), "4: banned disk key", f"{key.name} opens {host.name}")
+                yield "4: no banned disk key opens an audited volume"

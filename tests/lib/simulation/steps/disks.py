@@ -66,6 +66,30 @@ def replug_volume(simulation: Simulation, choices: Choices) -> None:
 
 
 @step("disks", weight=3)
+def swap_volume(simulation: Simulation, choices: Choices) -> None:
+    """Let a second disk take its turn at a host's device, and provision it."""
+    volume = choices.one("host", _list_hosts_with_volumes(simulation)).volume
+    manner = Manner.choose(choices)
+    volume.swap()
+    simulation.run(Run("provision"), manner)
+
+
+@step("disks", weight=3)
+def move_volume(simulation: Simulation, choices: Choices) -> None:
+    """Move a disk to another host, and provision it. The operator may forget to retire it on the first."""
+    source = choices.one("host", _list_hosts_with_volumes(simulation)).volume
+    target = choices.one("to", [host for host in simulation.world.hosts if not (host.volume or host.is_out_of_service)])
+    is_retired = choices.one("retired", ["yes", "no"]) == "yes"
+    manner = Manner.choose(choices)
+    if is_retired:
+        source.retire(luks_images.read_uuid(source.path))
+    source.path.replace(target.add_volume().path)
+    if source.read_off_site_uuid():
+        source.bring_back()
+    simulation.run(Run("provision"), manner)
+
+
+@step("disks", weight=3)
 def unlock_volume(simulation: Simulation, choices: Choices) -> None:
     """Recover a host's disk key to another host, and delete the file."""
     locked = choices.one("host", _list_hosts_with_volumes(simulation))

@@ -1,0 +1,5 @@
+---
+bugfixes:
+  - "disk keys - disks that take turns at one device all stay protected. An absent or reformatted one causes a warning until you retire it by UUID."
+  - "disk keys - a disk that ``status`` lists as withdrawn because another took its device is protected again after one run with it attached."
+  - "compromise and audit playbooks - they fail while a moved or cloned volume has the keyslot of a banned disk key."
