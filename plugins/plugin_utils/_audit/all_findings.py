@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_u
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
     ARCHIVED_KEY_SIGNS,
     KEY_BANNED,
+    KEY_OF_DEPARTED_OWNER,
     KEY_RETURNED,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
@@ -151,6 +152,7 @@ def evaluate_fleet(hosts: Sequence[HostSurvey], vault: ObservedVault | None, set
         host_names = settings.hosts | {host.name for host in hosts}
         findings += vault.findings
         findings += _find_banned_or_replaced_keys(all_keys, vault)
+        findings += _find_departed_keys(all_keys, vault)
         findings += fleet_findings.find_receipts_without_record(hosts, vault)
         findings += agent_findings.find_agent_problems(vault, settings.recovery_groups, settings.audit_time)
         findings += fleet_findings.find_frozen_keys(vault, signing_key_ids)
@@ -248,6 +250,13 @@ def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: Observ
             and key_notes.build_replacement_path(key_id, key.host) in vault.replacements
         ):
             yield Finding(KEY_RETURNED, key.host, key.location, key_id, "an earlier rotation on this host replaced it")
+
+
+def _find_departed_keys(all_keys: Sequence[ObservedKey], vault: ObservedVault) -> Iterator[Finding]:
+    """Yield a finding for each copy of a key whose owner has left."""
+    for key in all_keys:
+        if key.key_id and key.key_id in vault.departed:
+            yield Finding(KEY_OF_DEPARTED_OWNER, key.host, key.location, key.key_id, "its owner has left")
 
 
 def _find_register_evidence(key_id: str, vault: ObservedVault) -> Iterator[Evidence]:

@@ -440,6 +440,16 @@ VOLUME_NOT_CHECKED = Kind(
         "remove it from crypttab, and set retired: true in keyops_disks."
     ),
 )
+KEY_OF_DEPARTED_OWNER = Kind(
+    id="KL048",
+    slug="key-of-departed-owner",
+    severity="medium",
+    title="Key of a person who has left",
+    remedy=(
+        "Give it an item with state: absent and run the playbook provision; its archive remains. If its item has a new "
+        "owner, run the playbook rotate with its key ID first. If this copy is needed, accept this finding."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

@@ -4,8 +4,8 @@
 
 """Record in the vault which certificate each key of a host had when a run last saw it, for the status.
 
-These are unverified claims of hosts. Only the status and a warning depend on them, so a failure to write is only a
-warning, and the next run makes up for it.
+These are unverified claims of hosts. Only the status, a warning and a departure's check for undeclared services depend
+on them, so a failure to write is only a warning, and the next run makes up for it.
 """
 
 from __future__ import annotations

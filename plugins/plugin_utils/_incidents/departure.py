@@ -22,10 +22,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import owner_keys, revocations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+    owner_keys,
+    remaining_copies,
+    revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -60,7 +67,7 @@ class Departure:
         has_left = bool(departures.find_owners(self.vault, [self.owner]))
         if not has_left:  # 1
             self._require_person(known, selected, hosts)
-            self._require_no_dependents(known, selected, items)
+            self._require_no_dependents(known, selected, items, hosts)
         revoked = revocations.group_by_status(
             self.vault, selected.certificates, self.options["revoked"], self.options["revoked_by_hand"]
         )
@@ -74,6 +81,7 @@ class Departure:
             revocations.record(self.vault, selected.certificates, revoked)
 
         sections = self._list_sections(known, selected, items, revoked)
+        sections += self._list_copies(known, selected, hosts)
         return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked)
 
     def cancel(self) -> Outcome:
@@ -108,15 +116,25 @@ class Departure:
             remedy = offer("Give the person's key_owner or full email address", "correct")
             raise OptionError(f"departed_owner: {problem}{hint}. {remedy}")
 
-    def _require_no_dependents(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> None:
-        """Raise OptionError if the departure would end the key of a declared service or CA."""
+    def _require_no_dependents(
+        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], hosts: Collection[str]
+    ) -> None:
+        """Raise OptionError if the departure would end the key of a service or of a declared CA."""
         ending = {certificate.key_id for certificate in selected.certificates} - selected.still_certified
         of_cas = {certificate.key_id for certificate in selected.certificates if certificate.description["ca"]}
-        blocking = []
+        of_servers = set()
+        for certificate in selected.certificates:
+            if certified_names.read_certificate(certificate.der).is_server:
+                of_servers.add(certificate.key_id)
+
+        blocking = self._list_undeclared_services(ending, of_servers, items, hosts)
         for item in items:
+            if item.is_absent:
+                continue
             current = known.list_keys_of(item)[-1:]
             ends = self.owner in item.people or not ending.isdisjoint(current)
-            if (ends and item.has_services) or not of_cas.isdisjoint(current):
+            is_served = item.has_services or not of_servers.isdisjoint(current)
+            if (ends and is_served) or not of_cas.isdisjoint(current):
                 blocking.append(f"{item.host}:{item.location}")
         if blocking:
             remedy = (
@@ -127,6 +145,33 @@ class Departure:
                 f"departed_owner: a service or CA depends on a key of {self.owner!r}, so nothing was changed: "
                 f"{escape_controls(', '.join(blocking))}. {offer(remedy, 'correct')}"
             )
+
+    def _list_undeclared_services(
+        self, ending: Collection[str], of_servers: Collection[str], items: Sequence[OwnedItem], hosts: Collection[str]
+    ) -> list[str]:
+        """Return the locations of services' keys that would end, and whose items may be in the user's own plays."""
+        declared: dict[str, list[str]] = {}
+        for item in items:
+            declared.setdefault(item.host, []).append(item.location)
+
+        found = []
+        for host, keys in observed_keys.read_all(self.vault, hosts).items():
+            for location, observed in keys.items():
+                key_id = observed.certificate.key_id if observed.certificate else ""
+                is_served = observed.has_services or key_id in of_servers
+                if key_id in ending and is_served and not spellings.choose(location, declared.get(host, [])):
+                    found.append(f"{host}:{location} (not in the inventory)")
+        return sorted(found)
+
+    def _list_copies(self, known: KnownKeys, selected: OwnerKeys, hosts: Collection[str]) -> list[Section]:
+        """Return the sections that name the keys which outlast the departure on hosts."""
+        once_owned = {key_id for key_id, owners in known.past_owners.items() if self.owner in owners}
+        passed_on = _describe_keys(known, once_owned - selected.key_ids)
+        copies = remaining_copies.describe(self.vault, known, selected.key_ids, set(hosts))
+        return [
+            ("Now another owner's; rotate any key that the person could have copied", passed_on),
+            ("May still be on hosts; give each an item with state: absent, and run provision", copies),
+        ]
 
     def _list_sections(
         self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], revoked: revocations.RevocationStatus

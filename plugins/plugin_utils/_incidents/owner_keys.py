@@ -7,7 +7,9 @@
 1. A key belongs to the owner that was named last, in an archive record or an owner note. Where a host has proven
    possession of a key, other hosts' notes do not count, so no host can have another's certificate revoked.
 2. A key that has no owner but its host belongs to the owner of the item at its location.
-3. Whoever owns its key, a personal certificate for the owner's address is selected. That selects no other certificate
+3. A key belongs to the person whom all certificates in its archive identify, even if they have expired. Only a host
+   that has the key can add certificates there.
+4. Whoever owns its key, a personal certificate for the owner's address is selected. That selects no other certificate
    of the key, because a host can forge such a certificate for any public key.
 """
 
@@ -34,17 +36,22 @@ class KnownKeys:
         latest: By key ID, the statement of ownership that is in effect.
         archived: The IDs of the keys with an archive record.
         certificates: Every certificate in DER, including expired ones.
+        archived_certificates: By key ID, those in its archive records.
+        past_owners: By key ID, the normalized names of all owners that were ever recorded for it.
     """
 
     def __init__(self, vault: Vault) -> None:
         """Read the vault, which has no index by owner. The duty archiver suffices."""
         self.archived: set[str] = set()
         self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
+        self.archived_certificates: dict[str, set[bytes]] = {}
+        self.past_owners: dict[str, set[str]] = {}
         statements = self._read_proven(vault)
         proven_ids = {key_id for key_id, _host in statements}
         for note in owner_notes.read_all(vault):  # 1
             if (note.key_id, note.host) in statements or note.key_id not in proven_ids:
                 statements[note.key_id, note.host] = note
+                self.past_owners.setdefault(note.key_id, set()).add(departures.normalize(note.owner))
 
         self.latest: dict[str, Ownership] = {}
         self._key_ids_by_host: dict[str, dict[str, list[str]]] = {}
@@ -61,6 +68,8 @@ class KnownKeys:
         for record in records.iterate_all_valid(vault):
             self.archived.add(record.key_id)
             self.certificates.update(record.certificates)
+            self.archived_certificates.setdefault(record.key_id, set()).update(record.certificates)
+            self.past_owners.setdefault(record.key_id, set()).add(departures.normalize(record.key_owner))
             statement = Ownership(record.key_id, record.host, record.place, record.key_owner, record.created)
             earlier = statements.get((record.key_id, record.host))
             if earlier and earlier.owner == statement.owner:  # new agents or certificates do not make it newer
@@ -75,6 +84,13 @@ class KnownKeys:
         if location == statement.location:
             key_ids.clear()
         key_ids.append(statement.key_id)
+
+    def list_unreplaced(self) -> set[str]:
+        """Return the IDs of the latest key at each location, and of its successors."""
+        unreplaced: set[str] = set()
+        for on_host in self._key_ids_by_host.values():
+            unreplaced.update(*on_host.values())
+        return unreplaced
 
     def list_keys_of(self, item: OwnedItem) -> list[str]:
         """Return the IDs of the latest key at an item's location and of its successors, oldest first."""
@@ -110,15 +126,16 @@ def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str) -> OwnerKey
     for key_id, statement in known.latest.items():  # 1
         name = departures.normalize(statement.owner)
         selected.names.add(name)
-        if name == owner:
+        if name == owner or _is_certified_only_for(known, statement, owner):  # 3
             selected.key_ids.add(key_id)
+            selected.names.add(owner)
 
     for item in items:  # 2
         selected.names |= item.people
         if owner in item.people:
             selected.key_ids.update(_list_unowned_keys(known, item))
 
-    for certificate in revocations.parse_unexpired(known.certificates):  # 3
+    for certificate in revocations.parse_unexpired(known.certificates):  # 4
         names = certified_names.read_certificate(certificate.der)
         ownership = known.latest.get(certificate.key_id)
         people = names.list_people(ownership.owner if ownership else "")
@@ -150,6 +167,15 @@ def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certi
         if ownership and ownership.owner in other_names:
             related.append((ownership.owner, certificate))
     return related
+
+
+def _is_certified_only_for(known: KnownKeys, statement: Ownership, person: str) -> bool:
+    """Return whether a key's archive has certificates, and each identifies the person."""
+    certificates = known.archived_certificates.get(statement.key_id, ())
+    for der in certificates:
+        if person not in certified_names.read_certificate(der).list_people(statement.owner):
+            return False
+    return bool(certificates)
 
 
 def _list_unowned_keys(known: KnownKeys, item: OwnedItem) -> Iterable[str]:

@@ -11,7 +11,7 @@ and must outlive that person's departure.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
@@ -31,10 +31,18 @@ _EMAIL_PROTECTION = "1.3.6.1.5.5.7.3.4"
 
 @dataclass(frozen=True)
 class CertifiedNames:
-    """The normalized email addresses of a certificate, and whether they identify its holder rather than a contact."""
+    """Whom a certificate identifies.
+
+    Attributes:
+        addresses: Its normalized email addresses.
+        is_personal: Whether they identify its holder rather than a contact.
+        is_server: Whether a TLS server can present it. A workstation's certificate for client authentication may name
+            a host too, so a host's name counts only if no extended key usage restricts the certificate.
+    """
 
     addresses: frozenset[str] = frozenset()
     is_personal: bool = False
+    is_server: bool = False
 
     def list_people(self, key_owner: str) -> frozenset[str]:
         """Return the addresses whose departure ends the certificate, given the owner of its key.
@@ -67,10 +75,11 @@ def read_certificate(der: bytes) -> CertifiedNames:
             alt_names = list(extension)
         elif isinstance(extension, x509.BasicConstraints):
             is_ca = extension.ca
-    # With neither extension, it may be an old certificate of a server that is named only in the subject.
-    may_name_host = not (alt_names or purposes)
-    may_name_host |= any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in alt_names)
-    return _classify(addresses, purposes, may_name_host, is_ca)
+    names_host = any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in alt_names)
+    names = _classify(addresses, purposes, names_host, is_ca)
+    if not (alt_names or purposes):  # it may be an old certificate of a server that is named only in the subject
+        return replace(names, is_personal=False)
+    return names
 
 
 def read_csr(content: csr_profiles.Content) -> CertifiedNames:
@@ -97,4 +106,6 @@ def _read_names(
 def _classify(addresses: Collection[str], purposes: Collection[str], names_host: bool, is_ca: bool) -> CertifiedNames:
     is_for_server = names_host or _SERVER_AUTH in purposes
     is_personal = not is_ca and (_EMAIL_PROTECTION in purposes or not is_for_server)
-    return CertifiedNames(frozenset(map(departures.normalize, addresses)), is_personal)
+    can_serve = _SERVER_AUTH in purposes or (names_host and not purposes)
+    is_server = can_serve and not is_personal and not is_ca
+    return CertifiedNames(frozenset(map(departures.normalize, addresses)), is_personal, is_server)

@@ -28,44 +28,50 @@ OPTIONS = ("key", "key_owner", "state", "purpose", "names", *_CSR_SPEC, *_CERTIF
 
 @dataclass(frozen=True)
 class OwnedItem:
-    """An item whose key is to exist.
+    """An item of ``keyops_keys``. One with ``state: absent`` belongs to no person.
 
     Attributes:
         people: The normalized names whose departure ends the key: its owner, and those whom its CSR identifies.
         is_certified: Whether it has or requests a certificate.
-        has_services: Whether it names services that use the key.
+        has_services: Whether it names services that use the key, or requests a server's certificate for a person's key.
+            The user's own tasks or handlers may notify that server.
     """
 
     host: str
     location: str
     owner: str
-    people: frozenset[str]
-    is_certified: bool
-    has_services: bool
+    people: frozenset[str] = frozenset()
+    is_certified: bool = False
+    has_services: bool = False
+    is_absent: bool = False
 
 
 def read(host: str, items: Iterable[object], default_owner: object) -> list[OwnedItem]:
     """Return the owners of a host's items. Invalid options are ignored here; the modules that use them refuse them."""
     owned = []
     for item in short_form.expand_valid(items):
-        if not isinstance(item, Mapping) or str(item.get("state")).lower() == "absent":
+        if not isinstance(item, Mapping):
             continue
         owner = str(item.get("key_owner") or default_owner or host)
-        people = set(_read_requested_names(item).list_people(owner))
+        if str(item.get("state")).lower() == "absent":
+            owned.append(OwnedItem(host, str(item.get("key")), owner, is_absent=True))
+            continue
+        names = _read_requested_names(item, has_owner=owner != host)
+        people = set(names.list_people(owner))
         if owner != host:
             people.add(departures.normalize(owner))
         is_certified = any(item.get(name) for name in _CERTIFICATE_OPTIONS)
-        has_services = any(item.get(name) for name in _SERVICE_OPTIONS)
+        has_services = names.is_server or any(item.get(name) for name in _SERVICE_OPTIONS)
         owned.append(OwnedItem(host, str(item.get("key")), owner, frozenset(people), is_certified, has_services))
     return owned
 
 
-def _read_requested_names(item: Mapping[str, Any]) -> certified_names.CertifiedNames:
+def _read_requested_names(item: Mapping[str, Any], has_owner: bool) -> certified_names.CertifiedNames:
     request = item.get("request")
     if not isinstance(request, Mapping):
         return certified_names.CertifiedNames()
     given = {name: value for name, value in {**item, **request}.items() if name in _CSR_SPEC}
-    if "@" not in str(given):  # most items have no address, and need not be validated twice
+    if not has_owner and "@" not in str(given):  # most items concern no person, and need not be validated twice
         return certified_names.CertifiedNames()
     try:
         options, _warnings = validation.read(_CSR_SPEC, given)

@@ -16,7 +16,7 @@ from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -38,7 +38,10 @@ class Ownership:
 
 
 def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mapping[str, str]) -> None:
-    """Note the owners that are new or have changed. ``locations`` is by key ID, and ``owners`` by location."""
+    """Note the owners that are new or have changed. ``locations`` is by key ID, and ``owners`` by location.
+
+    The key of a person who has left gets no other owner.
+    """
     current = {}
     for key_id, location in locations.items():
         owner = owners.get(location) or owners.get(location.removesuffix(SUCCESSOR_SUFFIX))
@@ -55,16 +58,17 @@ def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mappin
         known_owner = note["key_owner"] if note else host
         if ownership.owner != known_owner:
             changes[key_id] = partial(_encode, ownership)
+    if not changes:
+        return
+    for key_id in departures.find_keys(vault, changes):
+        del changes[key_id]
     numbered.add(vault, build_path, changes)
 
 
 def read_all(vault: Vault) -> Iterable[Ownership]:
-    """Return the latest note of each key on each host."""
-    latest = {}
+    """Yield all notes. Those of a key on one host come oldest first."""
     for note in notes.read(vault, paging.walk_paths(vault, paths.KEY_OWNERS), _FORMAT, _MEMBERS):
-        ownership = Ownership(note["key_id"], note["host"], note["key"], note["key_owner"], note["created"])
-        latest[ownership.key_id, ownership.host] = ownership
-    return latest.values()
+        yield Ownership(note["key_id"], note["host"], note["key"], note["key_owner"], note["created"])
 
 
 def _encode(ownership: Ownership, _number: int) -> bytes:

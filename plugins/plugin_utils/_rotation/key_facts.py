@@ -142,6 +142,7 @@ class VaultFacts:
         banned: The time at which the key was banned as compromised.
         successor_generated: The time of the successor's first record.
         is_successor_banned: The successor is banned, too.
+        is_successor_departed: The successor was generated for a person who has left.
         is_successor_fresh: The successor is known to have been generated after the key was banned.
         using_hosts: The other hosts that decrypt with the same key.
         former_hosts: The other hosts that did so, and have replaced it.
@@ -152,6 +153,7 @@ class VaultFacts:
     banned: datetime.datetime | None = None
     successor_generated: datetime.datetime | None = None
     is_successor_banned: bool = False
+    is_successor_departed: bool = False
     is_successor_fresh: bool = False
     using_hosts: tuple[str, ...] = ()
     former_hosts: tuple[str, ...] = ()

@@ -317,6 +317,8 @@ def _find_objection(
         return None
     if vault.is_successor_banned or successor.key_id in criteria.compromised:
         return "it is banned as compromised"
+    if vault.is_successor_departed:
+        return "it was generated for a person who has left"
 
     banned = _find_ban_time(host, vault, criteria)
     generated = vault.successor_generated or successor.file_time

@@ -27,12 +27,14 @@ class KeyRecords:
         archived: The IDs of the keys with any archive record, valid or not. None of them is destroyed as a signing key.
         ban_times: By key ID, when the key was banned as compromised.
         fresh_successors: The IDs of banned keys on shared HSMs, each with that of a successor from after the ban.
+        departed_successors: The IDs of the successors that were generated for a person who has left.
     """
 
     generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
     archived: frozenset[str] = frozenset()
     ban_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
     fresh_successors: Collection[tuple[str, str]] = ()
+    departed_successors: frozenset[str] = frozenset()
 
 
 def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:

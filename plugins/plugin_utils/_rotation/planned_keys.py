@@ -44,6 +44,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:
@@ -155,6 +156,7 @@ def plan_all(
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys))
     records = _add_fresh_successors(records, keys, vault)
+    records = _add_departed_successors(records, keys, vault)
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
@@ -203,6 +205,14 @@ def _add_fresh_successors(records: KeyRecords, keys: Sequence[InspectedKey], vau
     if vault is None or not successors:
         return records
     return replace(records, fresh_successors=fresh_successors.find(vault, successors))
+
+
+def _add_departed_successors(records: KeyRecords, keys: Sequence[InspectedKey], vault: Vault | None) -> KeyRecords:
+    """Return the records with the successors whose owners have left. Their items may name another owner by now."""
+    successors = [key.row["next_key_id"] for key in keys if key.row["next_key_id"]]
+    if not successors:
+        return records
+    return replace(records, departed_successors=departures.find_keys(vault, successors))
 
 
 def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
@@ -270,6 +280,7 @@ def _plan(
         banned=records.ban_times.get(key_id),
         successor_generated=records.generation_times.get(next_key_id),
         is_successor_banned=next_key_id in records.ban_times,
+        is_successor_departed=next_key_id in records.departed_successors,
         is_successor_fresh=(key_id, next_key_id) in records.fresh_successors,
         token_refusal=token_refusal,
     )

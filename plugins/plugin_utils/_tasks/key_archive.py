@@ -93,6 +93,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
     absence_recording,
     new_agents,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 
@@ -188,7 +189,10 @@ def run(
     if owners:
         key_owners: list[str | None] = [owners[str(row["key_id"])] for row in rows]
     else:
-        key_owners = [item["key_owner"] for item in task.params["keys"]]
+        owned = former_owners.keep(task.vault, task.params["keys"], rows, vault_facts, params["key_owner"])
+        task = replace(task, params={**task.params, "keys": owned.items})
+        warnings += owned.warnings
+        key_owners = [item["key_owner"] for item in owned.items]
     decisions = decide(rows, certificates, vault_facts, spec, key_owners)
     being_destroyed = _find_being_destroyed(task, decisions, vault_facts, certified_ids)
     if being_destroyed:

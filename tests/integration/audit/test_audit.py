@@ -68,6 +68,7 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL045",
         "KL046",
         "KL047",
+        "KL048",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

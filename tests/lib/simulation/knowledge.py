@@ -85,7 +85,8 @@ def _record_declared_keys(step: Transition) -> None:
             key = step.after.find_key(item["key"])
             if key is None or step.is_skipped(item):
                 continue
-            told.owners[key.key_id] = item.get("key_owner")
+            if told.owners.get(key.key_id) not in told.departed:  # such a key stays theirs
+                told.owners[key.key_id] = item.get("key_owner")
             told.users.add((host.directory, key.key_id))
             if all(copy.host is host for copy in step.after.copies if copy.key is key):
                 told.first_users.setdefault(key.key_id, host.name)

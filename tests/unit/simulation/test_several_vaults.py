@@ -102,7 +102,7 @@ def test_a_compromise_may_leave_out_only_the_hosts_of_another_vault(simulation):
 
 def test_a_service_of_another_vault_does_not_stop_a_departure(simulation):
     fleet = Fleet(simulation.world)
-    fleet.production.add_item("signing")
+    fleet.production.add_item("signing")["request"]["extended_key_usage"] = ["clientAuth"]
     fleet.staging.add_item("www")
     for item in (fleet.production.items["signing"], fleet.staging.items["www"]):
         item["key_owner"] = "alice@example.com"

@@ -50,6 +50,7 @@ ALL = (
     incidents.check_retirement,
     departures.check_departure,
     departures.check_former_employees_get_nothing,
+    departures.check_keys_keep_their_owner,
     disks.check_volumes_stay_openable,
     disks.check_success_means_protected,
     disks.check_stolen_disk_keys,

@@ -52,3 +52,16 @@ def check_former_employees_get_nothing(step: Transition) -> Iterator[str]:
             ]
             require(not changed, "4: renewed after departure", f"{name} on {host.name} has changed")
             yield "4: a former employee's key is not renewed"
+
+
+def check_keys_keep_their_owner(step: Transition) -> Iterator[str]:
+    """Require that no run adds a former employee's key to another owner's history."""
+    if step.is_mistyped or step.run.playbook not in ("provision", "archive", "rotate", "compromise"):
+        return
+    for key_id, revisions in step.before.vault.records.items():
+        owners = {revision["key_owner"] for revision in revisions}
+        if not owners or not owners <= step.ledger.told.departed:
+            continue
+        new_owners = {revision["key_owner"] for revision in step.after.vault.records.get(key_id, ())} - owners
+        require(not new_owners, "4: inherited key", f"a key of {sorted(owners)} is archived for {sorted(new_owners)}")
+        yield "4: a former employee's key keeps its owner"

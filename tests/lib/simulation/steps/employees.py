@@ -2,16 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Employees join with keys of their own, and leave."""
+"""Employees join with keys of their own, and leave. Their workstations go to other people."""
 
 from __future__ import annotations
 
 from simulation.choices import Choices
+from simulation.hosts import Host
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
 _NAMES = ("dora", "emil")
+_NEXT_USER = "fritz@example.com"
 
 
 @step("outside", weight=2)
@@ -20,12 +22,16 @@ def hire(simulation: Simulation, choices: Choices) -> None:
     name = choices.one("name", _NAMES)
     host = choices.one("host", [host for host in simulation.world.hosts if f"{name}-login" not in host.items])
     manner = Manner.choose(choices)
+    _add_items(host, name)
+    simulation.run(Run("provision", limit=host.name), manner)
+
+
+def _add_items(host: Host, name: str) -> None:
     login = host.add_item(f"{name}-login")
     login["request"]["extended_key_usage"] = ["clientAuth"]
     files = host.add_item(f"{name}-files")
     for item in (login, files):
         item["key_owner"] = f"{name}@example.com"
-    simulation.run(Run("provision", limit=host.name), manner)
 
 
 @step("outside", weight=3)
@@ -39,3 +45,30 @@ def dismiss(simulation: Simulation, choices: Choices) -> None:
         for host in simulation.world.hosts:
             host.items.pop(f"{name}-login", None)
     simulation.run(Run("compromise", {"keyops_departed_owner": f"{name}@example.com", "keyops_reason": "left"}), manner)
+
+
+@step("outside", weight=2)
+def reassign_workstation(simulation: Simulation, choices: Choices) -> None:
+    """Give the items of a person who has left to the next user. If necessary, that person first joins and leaves."""
+    name = choices.one("name", _NAMES)
+    host = choices.one("host", simulation.world.hosts)
+    has_rotated = choices.flag("rotated", 0.4)
+    playbook = choices.one("playbook", ("provision", "archive", "rotate"))
+    manner = Manner.choose(choices)
+
+    owner = f"{name}@example.com"
+    if f"{name}-files" not in host.items:
+        _add_items(host, name)
+        simulation.run(Run("provision", limit=host.name))
+    items = [item for item in host.list_present_items().values() if item.get("key_owner") == owner]
+    keys = filter(None, (simulation.state.find_key(item["key"]) for item in items))
+    key_ids = [key.key_id for key in keys]
+    if has_rotated and key_ids:
+        simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_ids}, limit=host.name))
+    departure = Run("compromise", {"keyops_departed_owner": owner, "keyops_reason": "left"})
+    if not simulation.run(departure).succeeded:
+        return
+
+    for item in items:
+        item["key_owner"] = _NEXT_USER
+    simulation.run(Run(playbook, limit=host.name), manner)

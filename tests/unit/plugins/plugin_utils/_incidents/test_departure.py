@@ -5,14 +5,17 @@
 """An employee leaves: the real playbooks run on a small fleet, and the CA's CRL shows what was revoked."""
 
 import hashlib
+import re
 from pathlib import Path
 
 import pytest
 from cryptography import x509
-from simulation import drill, history, pki, runner, services
+from harness import prerequisites
+from simulation import drill, history, pki, runner, services, token_reader
 from simulation.clock import Clock
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -261,3 +264,165 @@ def test_the_report_names_the_keys_that_the_person_owns_under_another_name(stati
     assert station.revoked == read_serials(mail)
     station.leave("aadams")
     assert station.revoked == read_serials(mail, vpn)
+
+
+def list_history(station, owner):
+    records = station.simulation.state.vault.records
+    return {key_id for key_id, revisions in records.items() if any(one["key_owner"] == owner for one in revisions)}
+
+
+def list_on_hosts(station):
+    return {copy.key.key_id for copy in station.simulation.state.copies}
+
+
+def pass_to_bob(item):
+    item["key_owner"] = BOB
+    item["request"].update(for_mail(BOB))
+
+
+def start_rotation(station, *items):
+    """Leave each key with a successor, for which the CA issues no certificate."""
+    station.world.is_ca_on_controller = False
+    station.world.authority.is_down = True
+    station.run("rotate", succeeds=False, keyops_rotate_key_ids=[read_key_id(item) for item in items])
+    station.world.authority.is_down = False
+    assert sum(".next" in copy.path for copy in station.simulation.state.copies) == len(items)
+
+
+def test_a_key_stays_hers_when_her_item_passes_to_another_owner(station):
+    item = station.add("decrypt", "key_agreement", for_mail(ALICE), key_owner=ALICE)
+    station.run("provision")
+    hers = read_key_id(item)
+    station.leave()
+    pass_to_bob(item)
+
+    refused = station.run("provision", succeeds=False)
+
+    assert f"keyops_rotate_key_ids={hers}" in refused.message
+    assert f"stays archived for {ALICE}" in refused.screen
+    assert list_history(station, BOB) == set()
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("owner", [{"key_owner": ALICE}, pytest.param({}, marks=pytest.mark.full)])
+def test_the_next_owner_inherits_no_key_predecessor_or_successor(station, owner):
+    mail = station.add("decrypt", "key_agreement", for_mail(ALICE), **owner)
+    signing = station.add("sign", request=for_mail(ALICE), **owner)
+    station.run("provision")
+    station.run("rotate", keyops_rotate_key_ids=[read_key_id(mail)])
+    start_rotation(station, mail, signing)
+    hers = list_on_hosts(station)
+    station.leave()
+    pass_to_bob(mail)
+    pass_to_bob(signing)
+
+    assert "generated for a person who has left" in station.run("rotate").screen
+    station.run("provision")
+
+    assert hers.isdisjoint([read_key_id(mail), read_key_id(signing)])
+    assert list_history(station, BOB) == {read_key_id(mail)}
+    report = station.leave().screen.partition("May still be on hosts")[2]
+    assert {key_id for key_id in hers if key_id in report} == hers & list_on_hosts(station)
+    assert read_serials(mail, signing).isdisjoint(station.revoked)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("on_token", [False, True])
+def test_after_the_guides_steps_each_of_her_keys_is_gone_or_named(station, on_token):
+    mail = station.add("decrypt", "key_agreement", key_owner=ALICE)
+    if on_token:
+        prerequisites.require("softhsm2")
+        station.world.office.add_wrapping_keys()
+        station.host.add_token()
+        mail.update(key=station.host.locate("card"), pin=token_reader.PIN, archive=True, extractable=True)
+    signing = station.add("sign", key_owner=ALICE)
+    station.run("provision")
+    first = read_key_id(mail)
+    station.run("rotate", keyops_rotate_key_ids=[first])
+    start_rotation(station, mail, signing)
+    copy = station.host.keys_dir / "recovered" / f"{first}.key"
+    host = {"keyops_host": station.host.name}
+    station.run("request", keyops_key_owner=ALICE, keyops_reason="old mail", keyops_request_key_ids=[first], **host)
+    agents.exchange_letters(station.simulation, rounds=1)
+    station.run("recover", keyops_recover_into={"folder": str(copy.parent)}, **host)
+    station.leave()
+    for item in (mail, signing):
+        item["state"] = "absent"
+    station.run("provision")
+    station.host.items.clear()
+
+    report = station.leave().screen.partition("May still be on hosts")[2]
+    listed = re.findall(r"host1:(\S+) \(key", report)
+    assert len(listed) == 3  # the predecessor and both successors
+    assert all(key_id in report for key_id in list_on_hosts(station))
+    assert f"wherever it was recovered to (key {first})" in report
+
+    for location in listed:
+        access = {"pin": mail["pin"]} if location.startswith("pkcs11:") else {}
+        station.host.items[location] = {"key": location, "state": "absent", **access}
+    station.run("provision")
+    station.host.items.clear()
+    assert [one.path for one in station.simulation.state.copies] == [str(copy)]
+    assert not re.search(r"host1:\S+ \(key", station.leave().screen.partition("May still be on hosts")[2])
+    assert "KL048" in station.run("audit", succeeds=False, keyops_audit_fail_at="medium").output
+
+
+@pytest.mark.full
+def test_the_report_follows_a_signing_key_through_its_rotations(station):
+    item = station.add("sign", key_owner=ALICE)
+    station.run("provision")
+    station.run("rotate", keyops_rotate_key_ids=[read_key_id(item)])
+    item["old_keys"] = "keep"
+    station.run("rotate", keyops_rotate_key_ids=[read_key_id(item)])
+
+    listed = re.findall(r"host1:(\S+) \(key (\w+)", station.leave().screen.partition("May still be on hosts")[2])
+
+    assert len(listed) == 2
+    assert set(listed) == {(copy.path, copy.key.key_id) for copy in station.simulation.state.copies}
+
+
+@pytest.mark.system
+def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departure(station):
+    station.add("sign", key_owner=ALICE)
+    shared = station.add("shared", key_owner=ALICE)
+    station.run("provision")
+    shared["key_owner"] = BOB
+    station.run("provision")
+
+    assert read_key_id(shared) in station.leave().screen.partition("Now another owner's")[2]
+    assert read_serials(shared).isdisjoint(station.revoked)
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        {"extended_key_usage": ["serverAuth"]},
+        pytest.param({"subject_alt_name": ["DNS:www.example.com"]}, marks=pytest.mark.full),
+    ],
+)
+def test_a_servers_certificate_is_revoked_only_if_its_item_is_absent(station, names):
+    item = station.add("server", "authentication", names, key_owner=ALICE)
+    station.run("provision")
+    serials = read_serials(item)
+
+    assert "server.key" in station.leave(succeeds=False).message
+    del station.host.items["server"]
+    assert "server.key (not in the inventory)" in station.leave(succeeds=False).message
+    assert not station.revoked
+
+    station.host.items["server"] = {**item, "state": "absent"}
+    station.leave()
+    assert station.revoked == serials
+
+
+@pytest.mark.system
+def test_a_workstations_client_certificate_ends_but_rotate_does_not_skip_a_server(station):
+    names = {"subject_alt_name": ["DNS:pc1.example.com"], "extended_key_usage": ["clientAuth"]}
+    client = station.add("vpn", "authentication", names, key_owner=ALICE)
+    server = station.add("server", "authentication", {"extended_key_usage": ["serverAuth"]})
+    station.run("provision")
+    station.leave()
+    assert station.revoked == read_serials(client)
+
+    server["key_owner"] = ALICE
+    assert "server.key is skipped" in station.run("rotate", succeeds=False).message

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List where hosts may still have the keys of an owner who leaves, from the vault alone.
+
+Removing an item's key leaves its predecessors and its successor, and a recovered copy has no item at all. Copies that
+this collection has not made are unknown here; the audit finds them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import SUCCESSOR_SUFFIX, Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The actions of the events that end a key on a host, with the beginning of that key's detail.
+_REMOVALS = {"provision": "removed: ", "rotate": "destroyed: "}
+
+
+def describe(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collection[str]) -> list[str]:
+    """Return a line for each copy of these keys on these hosts that no run is known to have removed."""
+    if not key_ids:
+        return []
+    removed = set()
+    lines = set()
+    for event in event_log.verify(vault).events:
+        if event.outcome != "success" or event.host not in hosts:
+            continue
+        for key_id, detail in event.keys:
+            if event.action in _REMOVALS and detail.startswith(_REMOVALS[event.action]):
+                removed.add((event.host, key_id))
+            elif event.action == "recover" and key_id in key_ids:
+                lines.add(f"{event.host}: wherever it was recovered to (key {key_id})")
+
+    for host, expected in location_notes.find_expected_by_host(vault, hosts).items():
+        for location, key_id in expected.items():
+            if key_id in key_ids and host in hosts:
+                lines.add(f"{host}:{location} (key {key_id})")
+
+    for (host, key_id), location in _locate_unarchived(vault, known, key_ids).items():
+        if host in hosts and (host, key_id) not in removed:
+            lines.add(f"{host}:{location} (key {key_id})")
+    return sorted(lines)
+
+
+def _locate_unarchived(vault: Vault, known: KnownKeys, key_ids: Collection[str]) -> dict[tuple[str, str], str]:
+    """Return, by host and key ID, the last known location of each key that has no archive and so no location note."""
+    unarchived = set(key_ids) - known.archived
+    locations = {}
+    for key_id in known.list_unreplaced() & unarchived:
+        statement = known.latest[key_id]
+        locations[statement.host, key_id] = _locate_statement(statement)
+
+    rotations = key_notes.read_replacements(vault, unarchived)
+    for rotation in rotations:
+        if (rotation["host"], rotation["successor"]) in locations:
+            locations[rotation["host"], rotation["successor"]] = rotation["key"]
+    for rotation in rotations:
+        predecessor = KeyLocation.parse(rotation["key"]).locate_predecessor(rotation["key_id"])
+        locations[rotation["host"], rotation["key_id"]] = predecessor
+    return locations
+
+
+def _locate_statement(statement: Ownership) -> str:
+    """Return a key's location. An owner note appends a successor's suffix to a whole URI, and not to its label."""
+    location = statement.location.removesuffix(SUCCESSOR_SUFFIX)
+    if location == statement.location:
+        return location
+    return KeyLocation.parse(location).locate_successor()

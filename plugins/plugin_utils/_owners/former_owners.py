@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep the archived keys of a person who has left in that person's history, whoever their items name now.
+
+An item describes a location, and a workstation's locations pass to its next user. An archive under that user's name
+would release the former owner's key with every request for the new owner's keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class OwnedKeys:
+    """The items of key_archive, each with the owner that its archive must name, and a warning for each change."""
+
+    items: list[KeyItem]
+    warnings: list[str]
+
+
+def keep(
+    vault: Vault, items: Sequence[KeyItem], rows: Sequence[FactsRow], vault_facts: KeysInVault, default_owner: str
+) -> OwnedKeys:
+    """Return the items, with the recorded owner for each key of a person who has left.
+
+    ``rows`` has the host's facts about each item. The vault is read only for keys that would get a new owner.
+    """
+    recorded_owners = {}
+    for index, (item, row) in enumerate(zip(items, rows)):
+        owner = _find_other_owner(row, vault_facts, item["key_owner"] or default_owner)
+        if owner:
+            recorded_owners[index] = owner
+    if not recorded_owners:
+        return OwnedKeys(list(items), [])
+
+    departed_keys = departures.find_keys(vault, (str(rows[index]["key_id"]) for index in recorded_owners))
+    departed_owners = departures.find_owners(vault, recorded_owners.values())
+    kept = OwnedKeys(list(items), [])
+    for index, owner in recorded_owners.items():
+        if rows[index]["key_id"] in departed_keys or departures.normalize(owner) in departed_owners:
+            kept.items[index] = {**items[index], "key_owner": owner}
+            kept.warnings.append(_explain(rows[index], owner))
+    return kept
+
+
+def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: str) -> str | None:
+    """Return the owner in a key's archive, unless it has none or is in the declared owner's history already."""
+    revisions = vault_facts.list_valid(row["key_id"]) if row["key_id"] else ()
+    if not revisions or any(revision.key_owner == declared_owner for revision in revisions):
+        return None
+    if is_disk(revisions[-1].place):  # a volume with another owner gets a new disk key
+        return None
+    with_receipt = [revision for revision in revisions if revision.sealed_key == row["receipt"]]
+    return (with_receipt or revisions)[-1].key_owner
+
+
+def _explain(row: FactsRow, owner: str) -> str:
+    remedy = "To remove it from the host, give it an item of its own with state: absent"
+    if KeyLocation.parse(row["key"]).without_rotation_suffix == row["key"]:
+        remedy = f"If it is still in use, run rotate with -e keyops_rotate_key_ids={row['key_id']}"
+    return escape_controls(
+        f"{row['key']} is the key of a person who has left, and stays archived for {owner}. {remedy}"
+    )
