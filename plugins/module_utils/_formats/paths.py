@@ -254,6 +254,11 @@ def revocation(certificate_digest: str) -> str:
     return REVOKED + certificate_digest
 
 
+def reported_revocation(certificate_digest: str) -> str:
+    """Return the vault path of the note that an issuer has reported a certificate as revoked."""
+    return f"signing/reported/{certificate_digest}"
+
+
 def managed_key(host_digest: str, name: str) -> str:
     """Return the vault path of a note about a key that provisioning manages on a host."""
     return managed_keys_of(host_digest) + name

@@ -165,6 +165,7 @@ class CertificateSummary(TypedDict):
     next_to_expire: list[InstalledRow]
     overdue: list[InstalledRow]
     unusable: list[InstalledRow]
+    rolled_back: list[InstalledRow]
     unknown: list[InstalledRow]
     uncertified: list[InstalledRow]
     recovered: list[InstalledRow]

@@ -86,6 +86,8 @@ class CurrentCertificate(TypedDict):
     leaf: str | None
     #: The key of the file's first certificate, if none is for this key.
     other_key_id: str | None
+    #: It was put back in place of a certificate of the same key that a service rejected.
+    is_restored: bool
 
 
 class InspectionRow(CurrentCertificate):

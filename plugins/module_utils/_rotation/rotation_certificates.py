@@ -17,11 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_rep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
     installed_certificates,
+    uninstalled_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
@@ -257,11 +258,13 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
             issuer_id=None,
             leaf=None,
             other_key_id=key_ids[0] if key_ids and key_id not in key_ids else None,
+            is_restored=False,
         )
 
     leaf = current.certificates[0]
     description = describe.describe_certificate(leaf)
     issuer_note = installed_certificates.read_note(state_dir, current)
+    rejected = uninstalled_certificates.read(state_dir, str(item["certificate"]))
     return CurrentCertificate(
         not_before=description["not_before"],
         not_after=description["not_after"],
@@ -269,6 +272,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex(),
         other_key_id=None,
+        is_restored=rejected["restored"] == canonical.hash_bytes(leaf.der),
     )
 
 

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     named_cas,
     renewal_findings,
     token_findings,
+    unresolved_findings,
     weak_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
@@ -138,6 +139,7 @@ def evaluate_fleet(hosts: Sequence[HostSurvey], vault: ObservedVault | None, set
     findings += fleet_findings.find_copies(all_keys, vault, signing_key_ids)
     findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
     findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)
+    findings += unresolved_findings.find(all_keys, vault, planner)
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)
     findings += fleet_findings.find_expiring_data_recovery_agents(hosts, settings.audit_time)
     findings += location_findings.evaluate(hosts, vault, settings.inventory)

@@ -34,6 +34,7 @@ class Part:
 
 _REPLACE = Part("generate a new key", "replace_key", {"key_id": "{key_id}"})
 _ENROL = Part("run the playbook provision", "run", {"playbook": "provision"})
+_RETRY = Part("Run the playbook rotate", "run", {"playbook": "rotate"})
 _ARCHIVE = {"playbook": "archive"}
 _ROTATE = {"playbook": "rotate", "keyops_rotate_key_ids": "{key_id}"}
 _COMPROMISE = {"playbook": "compromise", "keyops_compromised_keys": "{key_id}", "keyops_reason": "REASON"}
@@ -65,6 +66,8 @@ PARTS = {
     kinds.AGENT_UNAVAILABLE: (Part("replace the agent", "replace_agent", {"agent": "{place}"}),),
     kinds.KEY_BANNED: (Part("Run the playbook compromise with its key ID", "run", _COMPROMISE),),
     kinds.KEY_RETURNED: (Part("rotate it again by its key ID", "run", _ROTATE),),
+    kinds.CERTIFICATE_REVOKED: (_RETRY,),
+    kinds.CHANGE_ROLLED_BACK: (_RETRY,),
     kinds.DISK_KEY_STALE: (_ENROL,),
     kinds.VOLUME_UNPROTECTED: (_ENROL,),
 }

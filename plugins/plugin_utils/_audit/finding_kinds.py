@@ -450,6 +450,20 @@ KEY_OF_DEPARTED_OWNER = Kind(
         "owner, run the playbook rotate with its key ID first. If this copy is needed, accept this finding."
     ),
 )
+CERTIFICATE_REVOKED = Kind(
+    id="KL049",
+    slug="certificate-revoked",
+    severity="high",
+    title="Revoked certificate of a declared key",
+    remedy="Run the playbook rotate, which replaces the key and its certificate or names the obstacle.",
+)
+CHANGE_ROLLED_BACK = Kind(
+    id="KL050",
+    slug="change-rolled-back",
+    severity="medium",
+    title="New key or certificate that was rolled back",
+    remedy="Run the playbook rotate, which tries it again, and names the service if that still fails.",
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

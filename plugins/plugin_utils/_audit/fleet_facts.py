@@ -91,6 +91,9 @@ class ObservedVault:
             has no post-quantum layer at all.
         banned: The IDs of the keys that were reported as compromised.
         departed: The IDs of the keys whose owners have left.
+        revoked: The digests of the declared keys' certificates that are noted as revoked.
+        rolled_back: The host and key reference of each key whose last change was rolled back.
+        skipped: The host and location of each key that rotations skip, because its owner has left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
         disk_keys_in_use: The IDs of the disk keys that a volume depends on.
     """
@@ -110,6 +113,9 @@ class ObservedVault:
     unlayered: Mapping[str, str] | None = None
     banned: frozenset[str] = frozenset()
     departed: frozenset[str] = frozenset()
+    revoked: frozenset[str] = frozenset()
+    rolled_back: frozenset[tuple[str, str]] = frozenset()
+    skipped: frozenset[tuple[str, str]] = frozenset()
     replacements: frozenset[str] = frozenset()
     disk_keys_in_use: frozenset[str] = frozenset()
 

@@ -16,7 +16,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
     Criteria,
@@ -114,7 +116,7 @@ class Planner:
         self._settings_by_host = settings_by_host
         self._playbook_dir = playbook_dir
         self._criteria_by_host: dict[str, Criteria] = {}
-        self._ca_expiry_by_path: dict[str, datetime.datetime | None] = {}
+        self._cas_by_path: dict[str, CertificateAuthority | None] = {}
         self._declared_copies: dict[str | None, list[ObservedKey]] = {}
         for key in keys:
             if key.declared:
@@ -200,16 +202,30 @@ class Planner:
 
     def _find_issuer_expiry(self, key: ObservedKey) -> datetime.datetime | None:
         """Return the earliest expiry in the chain of the key's issuer, if that is a CA on the controller."""
-        path = self._get_settings(key.host).ca_certificate
-        if "issuer" in key.declared:
-            path = _get_ca_certificate_path(key.declared["issuer"])
-        if not path:
-            return None
+        ca = self._load_ca(self._find_ca_path(key))
+        return ca.not_after if ca else None
 
-        if path not in self._ca_expiry_by_path:
-            full_path = controller_paths.resolve_near_playbook(path, self._playbook_dir)
-            self._ca_expiry_by_path[path] = _read_ca_expiry(full_path)
-        return self._ca_expiry_by_path[path]
+    def is_revoked_at_ca(self, key: ObservedKey, certificate: bytes) -> bool:
+        """Return whether the key's issuer is a CA on the controller whose default records revoke a DER certificate."""
+        path = self._find_ca_path(key)
+        ca = self._load_ca(path)
+        if ca is None:
+            return False
+        records = Records(None, controller_paths.resolve_near_playbook(path, self._playbook_dir), ca.key_id)
+        try:
+            return known_revocations.is_recorded_as_revoked(certificate, records)
+        except FormatError:  # the host has not sent a certificate that the CA can have issued
+            return False
+
+    def _find_ca_path(self, key: ObservedKey) -> str:
+        if "issuer" in key.declared:
+            return _get_ca_certificate_path(key.declared["issuer"])
+        return self._get_settings(key.host).ca_certificate
+
+    def _load_ca(self, path: str) -> CertificateAuthority | None:
+        if path and path not in self._cas_by_path:
+            self._cas_by_path[path] = _read_ca(controller_paths.resolve_near_playbook(path, self._playbook_dir))
+        return self._cas_by_path.get(path)
 
     def _plan(
         self,
@@ -310,9 +326,9 @@ def _get_ca_certificate_path(issuer: object) -> str:
     return str(settings.get("certificate") or "")
 
 
-def _read_ca_expiry(path: str) -> datetime.datetime | None:
-    """Return the earliest expiry in a CA's certificate file, or None if it cannot be read."""
+def _read_ca(path: str) -> CertificateAuthority | None:
+    """Return the CA of a certificate file, or None if it cannot be read."""
     try:
-        return CertificateAuthority(safe_files.read_file(path, follow_links=True), ()).not_after
+        return CertificateAuthority(safe_files.read_file(path, follow_links=True), ())
     except KeyopsError:  # an auditor may lack the CA's files; the finding is the same, and rotate names the cause
         return None

@@ -4,7 +4,7 @@
 
 """Record in the vault which certificate each key of a host had when a run last saw it, for the status.
 
-These are unverified claims of hosts. Only the status, a warning and a departure's check for undeclared services depend
+These are unverified claims of hosts. Only reports, a warning and a departure's check for undeclared services depend
 on them, so a failure to write is only a warning, and the next run makes up for it.
 """
 
@@ -67,7 +67,7 @@ class Certificate:
 
 @dataclass
 class ObservedKey:
-    """A key that should have a certificate.
+    """A key that should have a certificate, or any key that was rolled back.
 
     Attributes:
         certificate: None if no run has seen one, or the last one found it or its key missing.
@@ -76,6 +76,7 @@ class ObservedKey:
         seen: When a run found the key itself; empty if the last one did not. It is stored only without a certificate.
         missing_after: The number of the last event when a run last found the key missing, or 0. The status takes a
             later recovery as a sighting. Only vault servers need it, because a recovery cannot write these notes there.
+        restored: The digest of the certificate that a rollback has put back; empty for a key that needs none.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -85,7 +86,20 @@ class ObservedKey:
     is_pending: bool = False
     seen: str = ""
     missing_after: int = 0
+    restored: str | None = None
     is_missed_now: bool = field(default=False, compare=False)
+
+    @property
+    def is_rolled_back(self) -> bool:
+        """Whether the key still has what was restored after its services rejected a change."""
+        return self.restored == self._get_digest()
+
+    def set_rolled_back(self) -> None:
+        """Note that the present key and certificate are restored ones. Any other certificate ends that."""
+        self.restored = self._get_digest()
+
+    def _get_digest(self) -> str:
+        return self.certificate.digest if self.certificate else ""
 
     def set_present(self, is_present: bool) -> None:
         """Take over whether this run has found the key itself."""
@@ -256,6 +270,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["seen"]  # earlier releases would not read the certificate of such an entry
     if observed.certificate or observed.seen or not observed.missing_after:
         del members["missing_after"]
+    if not observed.is_rolled_back:
+        del members["restored"]
     del members["is_missed_now"]
     return members
 
@@ -272,13 +288,14 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, **stored}  # these members are optional
+    restored = members.pop("restored", None)
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
     if members["seen"]:
         times.parse(members["seen"])
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
-    return ObservedKey(**{**members, "certificate": certificate})
+    return ObservedKey(**{**members, "certificate": certificate, "restored": restored})
 
 
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:

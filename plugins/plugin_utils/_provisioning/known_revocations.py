@@ -4,7 +4,7 @@
 
 """Find out which of a host's installed certificates are revoked, without contacting any CA.
 
-The vault notes the revocations of ``compromise`` and ``retire_host``. A CA on the controller also knows those that were
+The vault notes the revocations of every task that was given it. A CA on the controller also knows those that were
 made in other ways, or that a restored vault has forgotten.
 """
 
@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
@@ -39,11 +39,11 @@ def find(leaves: Mapping[str, str], ca_records: Mapping[str, Records], vault: Va
         for key, leaf in leaves.items():
             certificate = _decode(leaf)
             digests[key] = canonical.hash_bytes(certificate)
-            if key in ca_records and _is_recorded_as_revoked(certificate, ca_records[key]):
+            if key in ca_records and is_recorded_as_revoked(certificate, ca_records[key]):
                 revoked.add(key)
 
     if vault is not None and digests:
-        noted = key_notes.find_revoked(vault, set(digests.values()))
+        noted = reported_revocations.find(vault, set(digests.values()))
         revoked.update(key for key, digest in digests.items() if digest in noted)
     return revoked
 
@@ -55,7 +55,8 @@ def _decode(leaf: str) -> bytes:
         raise FormatError("a certificate is not hexadecimal") from error
 
 
-def _is_recorded_as_revoked(certificate: bytes, records: Records) -> bool:
+def is_recorded_as_revoked(certificate: bytes, records: Records) -> bool:
+    """Return whether a CA's records have a revocation of this DER certificate."""
     serial = certificate_parts.read(certificate, tolerant=True).fields[0].body
     if not _MIN_SERIAL_LENGTH <= len(serial) <= _MAX_SERIAL_LENGTH:
         return False

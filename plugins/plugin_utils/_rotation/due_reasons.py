@@ -36,6 +36,9 @@ class Reason:
     futility: str = ""
 
 
+ROLLED_BACK = Reason("its new certificate was rolled back")
+
+
 def find_key_reasons(
     options: KeyOptions, host: HostFacts, generated: datetime.datetime | None, criteria: Criteria
 ) -> Iterator[Reason]:
@@ -70,6 +73,8 @@ def find_certificate_reasons(
 
     yield from _find_leaf_expiry(options, certificate, criteria)
     yield from _find_chain_expiry(options, certificate, criteria)
+    if certificate.is_restored:
+        yield ROLLED_BACK
     if certificate.renew_after and certificate.renew_after <= criteria.now:
         yield Reason(f"its CA asks for renewal from {times.format_time(certificate.renew_after)}")
     if certificate.issuer_id and options.issuer_id and certificate.issuer_id != options.issuer_id:

@@ -55,6 +55,7 @@ class InstalledCertificate:
         issuer_id: The identity of its issuer, if this collection installed it.
         renew_after: The time from which its CA asks for renewal (RFC 9773).
         is_revoked: Whether the vault or the CA's records say that it is revoked.
+        is_restored: Whether it was put back, because a service rejected a later certificate of the same key.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
         is_own_root: Whether it is a root from the issuer self_signed.
     """
@@ -67,6 +68,7 @@ class InstalledCertificate:
     is_revoked: bool = False
     is_placeholder: bool = False
     is_own_root: bool = False
+    is_restored: bool = False
 
     @property
     def end(self) -> datetime.datetime:

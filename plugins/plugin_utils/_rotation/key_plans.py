@@ -142,7 +142,8 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         return _plan_successor(plan, options, host, host.successor, vault, criteria)
     if all(reason.futility for reason in plan.reasons):
         return _plan_without_renewal(plan, options, host)
-    keeps_key = options.reuse_key or host.certificate is None
+    is_only_retry = all(reason.futility or reason is due_reasons.ROLLED_BACK for reason in certificate_reasons)
+    keeps_key = options.reuse_key or host.certificate is None or is_only_retry
     if keeps_key and all(reason.futility for reason in key_reasons):
         return _plan_renewal(plan, options)
     if not banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):

@@ -307,6 +307,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
             is_revoked=key.is_revoked,
+            is_restored=row["is_restored"],
             is_placeholder=_has_placeholder(key),
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),
         )

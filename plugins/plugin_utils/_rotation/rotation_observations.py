@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, reported_revocations
 
 
 def record(state: RotationState) -> list[str]:
@@ -27,10 +27,17 @@ def record(state: RotationState) -> list[str]:
     if state.check_mode or state.vault is None:
         return []
     warnings = observed_keys.update(state.vault, state.host, partial(_apply, state))
+    warnings += reported_revocations.record(state.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
         warnings += issuer_upkeep.record_dates(issuers, state.vault, state.playbook_dir)
     return warnings
+
+
+def _list_revoked(state: RotationState) -> list[str]:
+    """Return the digests of the revoked certificates that stay installed. Only their CA may have known of it."""
+    certificates = [_read_certificate(key.row) for key in state.planned.values() if key.inspected.is_revoked]
+    return [certificate.digest for certificate in certificates if certificate]
 
 
 def _apply(state: RotationState, keys: ObservedKeys) -> None:
@@ -50,6 +57,10 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
     new_paths = {}
     for key, item in state.items.rotated.items():
         outcome = state.progress.of(key).outcome
+        if key in keys and key in state.inspections.rows:
+            _end_abandoned_rollback(state.inspections.rows[key], keys[key])
+        if not item["certificate"] and key in keys and keys[key].restored == "":
+            continue
         if not item["certificate"] or outcome == "delivered":
             keys.pop(key, None)
             continue
@@ -63,6 +74,12 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
 
     if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory
         managed_keys.record(state.vault, state.host, new_paths)
+
+
+def _end_abandoned_rollback(row: CheckedRow, observed: ObservedKey) -> None:
+    """Forget a rollback once the host no longer keeps what was rejected, because it is in use or was removed."""
+    if not (row["next_key_id"] or row["is_restored"]):
+        observed.restored = None
 
 
 def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> None:
@@ -81,6 +98,8 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     observed.set_present(bool(state.inspections.rows[key]["key_id"]))
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
+    if state.inspections.rows[key]["is_restored"]:
+        observed.set_rolled_back()
 
     requests = state.progress.requests
     is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served

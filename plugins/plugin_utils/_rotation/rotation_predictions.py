@@ -97,6 +97,7 @@ def _describe_successor_in_use(row: CheckedRow) -> CheckedRow:
     switched["issuer_id"] = row["next_issuer_id"]
     switched["chain_not_after"] = None
     switched["other_key_id"] = None
+    switched["is_restored"] = False
     switched["obstacle"] = None
     if "verdict" in row:
         verdict = row["verdict"]

@@ -33,6 +33,7 @@ _INSPECTION_FIELDS = {
     "needs_archive": bool,
     "foreign": bool,
     "has_public_files": bool,
+    "is_restored": bool,
     "old": list,
 }
 _INSPECTION_NULLABLE = (

@@ -36,7 +36,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
     InstalledCertificate,
     KeyOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+    bans,
+    departures,
+    host_states,
+    key_notes,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -45,9 +51,11 @@ IN_TIME = ("valid", "due")
 OVERDUE = ("overdue", "expired")
 UNUSABLE = ("banned", "revoked", "replaced")
 UNKNOWN = "unknown"
-#: The host is retired or compromised, or the key's owner has left. Nothing is to be renewed.
+#: The services rejected a new key or certificate, and the restored one is neither overdue nor unusable.
+ROLLED_BACK = "rolled_back"
+#: The host is retired or compromised, or the owner of a key without services has left. Nothing is to be renewed.
 WITHDRAWN = "withdrawn"
-STATES = (*IN_TIME, *OVERDUE, *UNUSABLE, UNKNOWN, WITHDRAWN)
+STATES = (*IN_TIME, *OVERDUE, *UNUSABLE, ROLLED_BACK, UNKNOWN, WITHDRAWN)
 _MAX_EXAMPLES = 3
 
 
@@ -72,7 +80,9 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
         if not keys and host != "localhost" and host not in standing.out_of_service:
             unrecorded.append(host)
         for key, observed in sorted(keys.items()):
-            state = standing.find_state(host, observed.certificate) or _evaluate_dates(observed, now)
+            state = standing.find_state(host, observed) or _evaluate_dates(observed, now)
+            if observed.is_rolled_back and state in (*IN_TIME, UNKNOWN):
+                state = ROLLED_BACK
             sighting = sightings.get((host, key)) if state == UNKNOWN else None
             rows.append(_describe(host, key, observed, state, sighting))
             if observed.certificate and state != WITHDRAWN:
@@ -98,16 +108,17 @@ class _Standing:
         self.out_of_service = {host for host, state in states.items() if state.is_out_of_service}
         self._departed = departures.find_keys(vault, key_ids)
         self._banned = bans.find(vault, key_ids)
-        self._revoked = key_notes.find_revoked(vault, [certificate.digest for certificate in certificates])
+        self._revoked = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
         self._replacement_paths = vault.exists(replacement_paths)
 
-    def find_state(self, host: str, certificate: Certificate | None) -> str | None:
+    def find_state(self, host: str, observed: ObservedKey) -> str | None:
         """Return the state of a certificate whose dates do not matter; None if they do."""
+        certificate = observed.certificate
         if host in self.out_of_service:
             return WITHDRAWN
         if certificate is None:
             return None
-        if certificate.key_id in self._departed:
+        if certificate.key_id in self._departed and not observed.has_services:
             return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"
@@ -243,6 +254,7 @@ def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[
         next_to_expire=select(IN_TIME),
         overdue=select(OVERDUE),
         unusable=select(UNUSABLE),
+        rolled_back=select([ROLLED_BACK]),
         unknown=[*unseen, *requested, *uncertified, *recovered][:_MAX_EXAMPLES],
         uncertified=uncertified[:_MAX_EXAMPLES],
         recovered=recovered[:_MAX_EXAMPLES],

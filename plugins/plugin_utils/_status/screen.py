@@ -127,6 +127,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     """Return the sections about certificates, their services and their CAs."""
     counts = _count_certificates(summary)
     unseen = [row for row in summary["unknown"] if not row["seen"] and not row["requested"]]
+    rolled_back = summary.get("rolled_back", [])
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -137,6 +138,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "Certificates": _format_certificate_counts(summary),
         "OVERDUE": format_rows(summary["overdue"], certificate_states.OVERDUE, "{state}, valid until {expires}"),
         "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
+        "ROLLED BACK": format_rows(rolled_back, [certificate_states.ROLLED_BACK], "its services rejected a change"),
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
         "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
         "Lost": format_rows(summary["requested"], ["requested"], "its recovery was requested on {requested:.10}"),
@@ -149,13 +151,13 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
 
 def _count_certificates(summary: CertificateSummary) -> dict[str, int]:
     """Return the counts for the screen, on which a key that is known to be present or lost is not unknown."""
-    counts = summary["counts"]
+    counts = {certificate_states.ROLLED_BACK: 0, **summary["counts"]}  # an audit.json of release 1.1.0 lacks it
     return {**counts, "unknown": counts["unknown"] - counts["uncertified"] - counts["recovered"] - counts["requested"]}
 
 
 def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
     counts = _count_certificates(summary)
-    parts = [f"{counts[state]} {state}" for state in certificate_states.STATES if counts[state]]
+    parts = [f"{counts[state]} {state.replace('_', ' ')}" for state in certificate_states.STATES if counts[state]]
     if counts["uncertified"]:
         parts.append(f"{counts['uncertified']} not installed")
     if counts["recovered"]:

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     named_cas,
     renewal_plans,
     signing_response,
+    unresolved_findings,
     vault_facts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
@@ -331,6 +332,7 @@ def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[HostSurv
         observed_vault = replace(observed_vault, findings=observed_vault.findings + rollback_findings)
     task.log.remember_head(Head(*observed_vault.head))
 
+    observed_vault = unresolved_findings.add_vault_facts(task.vault, hosts, observed_vault)
     expected_keys = _find_expected_keys(task, hosts, observed_vault)
     return replace(observed_vault, expected_keys=expected_keys)
 

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -31,4 +32,5 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
-    return add_warnings(result, context.warnings)
+    revoked = [] if task.check_mode else reported_revocations.list_digests(result.get("results", ()))
+    return add_warnings(result, [*context.warnings, *reported_revocations.record(task.vault, revoked)])

@@ -166,10 +166,14 @@ def _record_observations(
     loaded = {*notification["confirmed"], *notification["recovered"]}
 
     def change(keys: observed_keys.ObservedKeys) -> None:
+        for key in previous.keys() & notification["restored"]:
+            if not previous[key]["certificate"]:
+                keys.setdefault(key, observed_keys.ObservedKey(has_services=True))
         for key in keys.keys() & notified:
             keys[key].is_pending = key not in loaded
             if key in previous and key in notification["restored"]:
                 keys[key].set_certificate(observed_keys.read_certificate(previous[key]["certificate"]))
+                keys[key].set_rolled_back()
 
     return observed_keys.update(task.vault, task.host, change)
 

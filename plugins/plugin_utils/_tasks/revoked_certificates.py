@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
@@ -15,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_cas, revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -29,6 +31,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     except HostFailed as error:
         rows = [build_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error
+
+    if not task.check_mode:
+        requested = {canonical.hash_bytes(certificate) for certificate in certificates}
+        revoked = requested.intersection(reported_revocations.list_digests(reply.results))
+        warnings += reported_revocations.record(task.vault, revoked)
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:

@@ -44,6 +44,8 @@ ALL = (
     post_quantum.check_no_quorum_without_the_layer,
     serving.check_services_after_rotation,
     certificate_status.check_status_of_certificates,
+    certificate_status.check_status_shows_what_is_unresolved,
+    certificate_status.check_audit_shows_what_is_unresolved,
     incidents.check_compromise,
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,

@@ -6,15 +6,20 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Iterator
 
 from cryptography import x509
 
 from simulation import drill, locations, pki
+from simulation.checks import departures
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 
 _PROMISE = "3: status"
+_RESTORED = "The previous key and certificate were restored"
+_FINDINGS_BY_STATE = {"revoked": "KL049", "rolled_back": "KL050"}
 _TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
 
@@ -38,6 +43,58 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
             if ca["name"] == crl.issuer.rfc4514_string():
                 require(ca["crl_expires"] == crl.next_update_utc.strftime(_TIME_FORMAT), _PROMISE, f"the CRL of {ca}")
                 yield "3: the status has the CRL"
+
+
+def check_status_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
+    """Require that the status reports each rollback of a run, and each installed certificate that it has revoked."""
+    if step.fault or step.run.check_mode or not step.world.vault_path.exists():
+        return
+    is_incident = step.run.playbook in ("compromise", "retire_host")
+    candidates = step.after.revoked - step.before.ever_revoked if is_incident else ()
+    newly_revoked = {serial for serial in candidates if departures.was_revoked_by_run(step, serial)}
+    was_rolled_back = _RESTORED in step.outcome.output
+    if not newly_revoked and not was_rolled_back:
+        return
+
+    rows = drill.read_status_file(step.world)["installed"]
+    for host in step.world.hosts:
+        states = {locations.get_name(row["key"]): row["state"] for row in rows if row["host"] == host.name}
+        for item in host.list_present_items().values():
+            state = states.get(locations.get_name(item["key"]))
+            chain = _read_chain(step, item)
+            if chain and chain[0].serial_number in newly_revoked:
+                require(state not in ("valid", "due"), "3: revocation hidden", f"{item['key']} is {state}")
+                yield "3: the status shows a revoked certificate"
+            is_unchanged = step.before.files.get(item.get("certificate")) == step.after.files.get(
+                item.get("certificate")
+            )
+            if is_unchanged and re.search(rf"{re.escape(item['key'])}: [^/]*{_RESTORED}", step.outcome.message):
+                require(state not in ("valid", "due"), "3: rollback hidden", f"{item['key']} is {state}")
+                yield "3: the status shows a rollback"
+
+
+def check_audit_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
+    """Require a finding for each key file whose installed certificate the status calls revoked or rolled back."""
+    if step.run.playbook != "audit" or step.fault or not step.world.vault_path.exists():
+        return
+    reports = [path for path in step.list_changed_files() if path.endswith("/audit.json")]
+    if not reports:
+        return
+    findings = {(row["id"], row["host"], row["key_id"]) for row in json.loads(step.after.files[reports[0]])["findings"]}
+    rows = {(row["host"], row["key"]): row for row in drill.read_status_file(step.world)["installed"]}
+    for host in step.list_hosts():
+        for item in host.list_present_items().values():
+            row = rows.get((host.name, item["key"]))
+            if not row or row["state"] not in _FINDINGS_BY_STATE or locations.is_on_token(item["key"]):
+                continue
+            chain = _read_chain(step, item)
+            if not host.is_reachable or not chain or pki.compute_key_id(chain[0].public_key()) != row["key_id"]:
+                continue
+            if row["state"] == "revoked" and chain[0].serial_number not in step.ledger.told.revocations:
+                continue  # a backup has put back another certificate of the key
+            expected = (_FINDINGS_BY_STATE[row["state"]], host.name, row["key_id"])
+            require(expected in findings, "3: audit", f"{item['key']} is {row['state']}, and has no finding")
+            yield f"3: the audit shows a certificate that is {row['state']}"
 
 
 def _uses_the_ca(host: Host) -> bool:
@@ -76,6 +133,8 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         require(row and row["key_id"] == pki.compute_key_id(chain[0].public_key()), _PROMISE, detail)
         require(row["expires"] == end.strftime(_TIME_FORMAT), _PROMISE, detail)
         require(not row["unverified"], _PROMISE, detail)
+        if step.run.playbook == "rotate" and f"{item['key']}.next" not in step.after.files:
+            require(row["state"] not in ("rolled_back", "revoked"), "3: unresolved", detail)
         is_usable = end > step.world.clock.now() and chain[0].serial_number not in step.ledger.told.revocations
         require(is_usable or row["state"] not in ("valid", "due"), _PROMISE, detail)
         yield f"3: the status has a certificate that is {row['state']}"

@@ -27,11 +27,11 @@ def check_departure(step: Transition) -> Iterator[str]:
                 key_owner not in (None, owner) and owner.encode() not in key.certificates[serial].tbs_certificate_bytes
             ):
                 require(
-                    not _was_revoked_by_run(step, serial), "4: departure", f"it has revoked {key.name} of {key_owner}"
+                    not was_revoked_by_run(step, serial), "4: departure", f"it has revoked {key.name} of {key_owner}"
                 )
 
 
-def _was_revoked_by_run(step: Transition, serial: int) -> bool:
+def was_revoked_by_run(step: Transition, serial: int) -> bool:
     """Return whether the run has revoked a certificate. Any CRL also publishes what an unfinished run has recorded."""
     if serial not in step.after.revoked - step.before.ever_revoked:
         return False

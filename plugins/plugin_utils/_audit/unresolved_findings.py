@@ -1,0 +1,84 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the declared keys that still have a revoked certificate, or whose last change was rolled back.
+
+The items that a rotation skips without failing are exempt: absent ones, and those of an owner who has left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+    HostSurvey,
+    ObservedCertificate,
+    ObservedKey,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
+    """Return the audit's facts about the vault with its notes on the declared keys of these hosts."""
+    keys = [key for host in hosts for key in host.keys if _is_rotated(key)]
+    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if found.der}
+    try:
+        revoked = reported_revocations.find(vault, digests)
+        recorded = observed_keys.read_all(vault, {key.host for key in keys})
+    except VaultForbidden as error:
+        detail = f"revocations and rollbacks were not checked: {error}"
+        return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))
+
+    rolled_back: set[tuple[str, str]] = set()
+    for host, entries in recorded.items():
+        rolled_back.update((host, location) for location, entry in entries.items() if entry.is_rolled_back)
+    skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed])
+    return replace(observed, revoked=frozenset(revoked), rolled_back=frozenset(rolled_back), skipped=skipped)
+
+
+def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozenset[tuple[str, str]]:
+    """Return the host and location of those keys that have no services, and whose items name no new owner."""
+    keys_by_item = {}
+    for key in departed_keys:
+        for item in declared_owners.read(key.host, [key.declared], None):
+            if not item.has_services:
+                keys_by_item[item] = key
+    departed = declared_owners.find_departed(vault, list(keys_by_item))
+    skipped = [key for item, key in keys_by_item.items() if item in departed or not key.declared.get("key_owner")]
+    return frozenset((key.host, key.location) for key in skipped)
+
+
+def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Planner) -> Iterator[Finding]:
+    """Yield a finding for each revoked certificate that an item names, and for each rollback."""
+    vault = vault or ObservedVault()
+    for key in filter(_is_rotated, keys):
+        if (key.host, key.location) in vault.skipped:
+            continue
+        key_id = key.key_id or ""
+        path = planner.get_certificate_path(key)
+        installed = [found for found in key.certificates if found.kind == "certificate" and found.is_stored_at(path)]
+        # A file may also keep earlier certificates of its key.
+        if installed and all(_is_revoked(key, certificate, vault, planner) for certificate in installed):
+            detail = f"the certificate {path} is revoked"
+            yield Finding(finding_kinds.CERTIFICATE_REVOKED, key.host, key.location, key_id, detail)
+        if (key.host, str(key.declared.get("key"))) in vault.rolled_back:
+            detail = "its services rejected a new key or certificate, and the previous one was restored"
+            yield Finding(finding_kinds.CHANGE_ROLLED_BACK, key.host, key.location, key_id, detail)
+
+
+def _is_rotated(key: ObservedKey) -> bool:
+    return kept_files.is_in_use(key) and key.declared.get("state") != "absent"
+
+
+def _is_revoked(key: ObservedKey, certificate: ObservedCertificate, vault: ObservedVault, planner: Planner) -> bool:
+    return canonical.hash_bytes(certificate.der) in vault.revoked or planner.is_revoked_at_ca(key, certificate.der)

@@ -1,0 +1,153 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The status and the audit show a rollback or a revoked certificate until it is resolved, whatever has caused it."""
+
+import json
+from pathlib import Path
+
+import pytest
+from plays import story
+from simulation import drill
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+REVOKED = "KL049"
+ROLLED_BACK = "KL050"
+DEPARTURE = Run("compromise", {"keyops_departed_owner": "alice@example.com", "keyops_reason": "left"})
+
+
+def provision(simulation, name, **options):
+    host = simulation.world.add_host(name)
+    host.items[name].update(options)
+    assert simulation.run(Run("provision")).succeeded
+    simulation.settle()
+    return host
+
+
+def report(simulation):
+    """Return the states in the status, and the audit's findings about revocations and rollbacks."""
+    world = simulation.world
+    playbooks.play(world.build_site(), Run("audit"))
+    (path,) = world.directory.rglob("audit.json")
+    findings = [row["id"] for row in json.loads(path.read_text())["findings"] if row["id"] in (REVOKED, ROLLED_BACK)]
+    return [row["state"] for row in drill.read_status_file(world)["installed"]], findings
+
+
+def revoke(simulation, item, module="revoked_certificates", has_vault=True):
+    world = simulation.world
+    ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
+    options = (
+        ca if module == "revoked_certificates" else {"issuer": {"authority": ca}, "reason": "cessationOfOperation"}
+    )
+    if has_vault:
+        options["vault"] = {"path": str(world.vault_path)}
+    controller = story.Scene(world.directory).machine("controller")
+    assert controller.run(module, certificates=[Path(item["certificate"]).read_text()], **options)["changed"]
+
+
+def replace_key(simulation, item):
+    return Run("rotate", {"keyops_rotate_key_ids": simulation.state.find_key(item["key"]).key_id})
+
+
+@pytest.mark.parametrize(
+    "cause", [pytest.param("provision", marks=pytest.mark.system), pytest.param("rotate", marks=pytest.mark.full)]
+)
+def test_a_rollback_is_shown_until_a_rotation_resolves_it(simulation, cause):
+    host = provision(simulation, "api")
+    item = host.items["api"]
+    first_key = Path(item["key"]).read_bytes()
+    host.set_service_fault("nginx", "fails")
+    if cause == "provision":
+        item["request"]["subject"] = "CN=other.example.com"
+    assert not simulation.run(replace_key(simulation, item) if cause == "rotate" else Run("provision")).succeeded
+    assert simulation.counts["3: the status shows a rollback"] == 1
+    assert not simulation.run(Run("rotate")).succeeded
+    assert report(simulation) == (["rolled_back"], [ROLLED_BACK])
+    simulation.run(Run("audit"))
+    assert simulation.counts["3: the audit shows a certificate that is rolled_back"] == 1
+    screen = simulation.run(Run("status")).screen
+    assert "ROLLED BACK" in screen and "keyops.lifecycle.rotate" in screen
+
+    host.set_service_fault("nginx", "")
+    restored = Path(item["certificate"]).read_bytes()
+    assert simulation.run(Run("rotate")).succeeded
+    assert Path(item["certificate"]).read_bytes() != restored
+    assert (Path(item["key"]).read_bytes() == first_key) == (cause == "provision")
+    assert report(simulation) == (["valid"], [])
+
+
+@pytest.mark.full
+def test_a_rollback_ends_when_the_operator_removes_the_successor(simulation):
+    host = provision(simulation, "api")
+    host.set_service_fault("nginx", "fails")
+    assert not simulation.run(replace_key(simulation, host.items["api"])).succeeded
+    host.set_service_fault("nginx", "")
+    for path in host.keys_dir.rglob("*.next"):
+        path.unlink()
+    assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == (["valid"], [])
+
+
+@pytest.mark.full
+def test_the_rollback_of_a_key_without_a_certificate_is_shown(simulation, tmp_path):
+    world = simulation.world
+    host = world.add_host("smime")
+    item = host.items["smime"]
+    del item["certificate"], item["request"]
+    item["verify"] = {"command": ["test", "-e", str(tmp_path / "works")], "timeout": 1}
+    (tmp_path / "works").touch()
+    assert simulation.run(Run("provision")).succeeded
+
+    (tmp_path / "works").unlink()
+    for run in (replace_key(simulation, item), Run("rotate")):
+        assert "were restored" in playbooks.play(world.build_site(), run).message
+        assert report(simulation) == (["rolled_back"], [ROLLED_BACK])
+    (tmp_path / "works").touch()
+    assert playbooks.play(world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == ([], [])
+
+
+@pytest.mark.parametrize(
+    "module",
+    [
+        pytest.param("revoked_certificates", marks=pytest.mark.system),
+        pytest.param("issuer_revocation", marks=pytest.mark.full),
+    ],
+)
+def test_a_plain_revocation_is_shown_and_resolved_without_the_cas_records(simulation, module):
+    simulation.world.is_ca_on_controller = False
+    revoke(simulation, provision(simulation, "api").items["api"], module)
+    assert report(simulation) == (["revoked"], [REVOKED])
+    assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == (["valid"], [])
+
+
+@pytest.mark.full
+def test_a_revocation_that_only_the_ca_knows_reaches_the_status_through_a_failed_rotation(simulation):
+    item = provision(simulation, "api").items["api"]
+    revoke(simulation, item, has_vault=False)
+    assert report(simulation)[1] == [REVOKED]
+    Path(item["key"]).with_name("link").hardlink_to(item["key"])
+    assert not playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == (["revoked"], [REVOKED])
+
+
+@pytest.mark.full
+def test_a_departed_persons_item_is_exempt_until_it_is_reassigned(simulation):
+    item = provision(simulation, "alice").items["alice"]
+    assert simulation.run(DEPARTURE).succeeded
+    assert simulation.counts["3: the status shows a revoked certificate"] == 1
+    assert report(simulation) == (["withdrawn"], [])
+    item["key_owner"] = "bob@example.com"
+    assert report(simulation)[1] == [REVOKED]
+
+
+@pytest.mark.full
+def test_a_departed_persons_item_with_a_service_is_not_exempt(simulation):
+    host = provision(simulation, "alice")
+    assert simulation.run(DEPARTURE).succeeded
+    host.items["alice"]["restart"] = ["gateway"]
+    assert not playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert report(simulation)[1] == [REVOKED]
