@@ -6,6 +6,7 @@
 - name: Record the cause for the summary
   ansible.builtin.import_tasks: record_failure.yml
 
+# Scripts read the cause from a host's last failure.
 - name: Stop the hosts that have failed
   ansible.builtin.fail:
-    msg: This host has failed. The summary gives the cause.
+    msg: "{{ __keyops_host_failure }}"
