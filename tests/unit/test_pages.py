@@ -46,9 +46,10 @@ def test_tables_are_those_of_the_code(page: str) -> None:
 
 
 def test_exactly_the_internal_plugins_are_marked() -> None:
-    public, internal = (CHECKOUT / page_tables.MODULES_PAGE).read_text().split("## Internal plugins\n")
-    assert "| Internal: " not in public
-    assert set(re.findall(r"^\| `\w+` \| (\S+)", internal, re.MULTILINE)) == {"Internal:"}
+    internal = (CHECKOUT / page_tables.MODULES_PAGE).read_text().split("## Internal plugins\n")[1]
+    plugins = CHECKOUT.glob("plugins/*/*.py")
+    marked = {path.stem for path in plugins if re.search(r"^short_description: \W*Internal: ", path.read_text(), re.M)}
+    assert set(re.findall(r"`(\w+)`", internal)) == marked
 
 
 @pytest.mark.parametrize("role", page_tables.ROLES)

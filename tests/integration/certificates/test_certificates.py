@@ -126,7 +126,7 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
     examples = [yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory")) for text in blocks("yaml")]
     named = [example["keyops_issuer"] for example in examples if "keyops_issuer" in example]
     assert named[0] == "self_signed"
-    assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks", "authority"]
+    assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks"]
     for issuer in named[1:]:
         assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
 
