@@ -175,7 +175,8 @@ class OpenTokens:
 
         Args:
             lock_directory: The state directory with the locks, or None to take none (check mode creates nothing).
-            missing_ok: Ignore a missing token; in check mode, the same run might have created it.
+            missing_ok: Ignore a token that is missing or has no user PIN yet; in check mode, the same run might have
+                initialized it.
         """
         self._requested_keys = requested
         self._lock_directory = lock_directory
@@ -220,6 +221,9 @@ class OpenTokens:
             if self._missing_ok:
                 return
             raise
+        if self._missing_ok and token.facts.awaits_user_pin:
+            self.all = [other for other in self.all if other is not token]
+            return
 
         if not hmac.compare_digest(token.pin.encode(), requested.pin.encode()):
             raise OptionError("pin: another item gives a different PIN for the same token; one of them is wrong")

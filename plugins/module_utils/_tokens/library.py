@@ -107,6 +107,11 @@ class TokenFacts:
         """Whether the token was initialized (C_InitToken)."""
         return "TOKEN_INITIALIZED" in self.flags
 
+    @property
+    def awaits_user_pin(self) -> bool:
+        """Whether the token needs a login, but its initialization has not yet set the user PIN (C_InitPIN)."""
+        return "LOGIN_REQUIRED" in self.flags and "USER_PIN_INITIALIZED" not in self.flags
+
 
 def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextManager[None]:
     """Lock the PKCS#11 libraries at these paths against other processes that use this state directory.

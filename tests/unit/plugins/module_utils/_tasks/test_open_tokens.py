@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -57,6 +58,25 @@ def test_a_token_by_two_names_is_logged_in_to_once(logins):
         assert {id(tokens.get_token(key.key)) for key in keys} == {id(tokens.all[0])}
         assert [key.uri.label for key in tokens.all[0].requested_keys] == ["a", "b", "c"]
     assert logins == ["1234", "out"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "missing_ok", "is_opened"),
+    [
+        (("LOGIN_REQUIRED",), True, False),
+        (("LOGIN_REQUIRED",), False, True),
+        (("LOGIN_REQUIRED", "USER_PIN_INITIALIZED"), True, True),
+        ((), True, True),
+    ],
+)
+def test_check_mode_treats_a_token_without_user_pin_as_missing(logins, monkeypatch, flags, missing_ok, is_opened):
+    facts = replace(OPS, flags=(*OPS.flags, *flags))
+    monkeypatch.setattr(library, "list_tokens", lambda loaded: [(facts, SimpleNamespace())])
+    keys = [asked("token=ops;object=a"), asked("token=ops;object=b"), asked("serial=0001;object=c")]
+
+    with OpenTokens(keys, None, missing_ok) as tokens:
+        assert [tokens.get_token(key.key) is not None for key in keys] == [is_opened] * 3
+        assert logins == (["1234"] if is_opened else [])
 
 
 def test_two_pins_for_one_token_are_refused_before_any_login(logins):
