@@ -69,8 +69,8 @@ def render_policy_checks() -> str:
 
 def render_findings() -> str:
     """Return the table of the kinds of audit finding."""
-    rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title, kind.remedy] for kind in finding_kinds.KINDS)
-    return _render_table(["ID", "slug", "severity", "what", "remedy"], rows)
+    rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title] for kind in finding_kinds.KINDS)
+    return _render_table(["ID", "slug", "severity", "what"], rows)
 
 
 def render_errors() -> str:

@@ -19,7 +19,7 @@ from simulation.hosts import TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_KEYS, Hos
 from simulation.ledger import State
 from simulation.token_reader import TokenObject
 
-#: The warning for a shared key whose new successor is left to the next run (docs/reference/rotation.md).
+#: The warning for a shared key whose new successor is left to the next run.
 SWITCHED_ONCE = "a run switches a shared key only once"
 _OPERATIONS = frozenset({"sign", "sign_recover", "decrypt", "unwrap", "derive"})
 

@@ -204,7 +204,7 @@ def test_putty(workshop, passphrase: str) -> None:
 
 
 def test_java_keystore(workshop, pair) -> None:
-    """Its form is written here; that keytool's own is read was tried by hand (docs/reference/audit.md)."""
+    """Its form is written here; that keytool's own is read was tried by hand."""
     certificate = pem.unarmor(pair[1].read_bytes())[2]
 
     def text(value: bytes, size: str = ">H") -> bytes:
