@@ -290,17 +290,21 @@ class Ledger:
             shows_signing = contents[path].has_signing_mark or has_signing_certificate
             copies.append(Copy(key, host, path, shows_signing, has_signing_certificate))
         for path in contents:
-            copies += self._find_identities(host, path, files[path])
+            copies += self._find_identities(host, path, files[path], signing)
         return copies
 
-    def _find_identities(self, host: Host, path: str, content: bytes) -> list[Copy]:
-        """Return a file's age identities: the first at the file's path, and the others at their locations."""
+    def _find_identities(self, host: Host, path: str, content: bytes, signing: set[tuple[str, str]]) -> list[Copy]:
+        """Return a file's age identities: the first at the file's path, and the others at their locations.
+
+        ``signing`` has the directory and key ID of each certificate that allows signing.
+        """
         copies: list[Copy] = []
         for identity in age_format.list_identities(content):
             key = self.add_key(identity)
             key.has_messages = True
             location = f"{path}#age-{key.key_id[:16]}" if copies else path
-            copies.append(Copy(key, host, location, shows_signing=False, has_signing_certificate=False))
+            signs = (os.path.dirname(path), key.key_id) in signing
+            copies.append(Copy(key, host, location, shows_signing=signs, has_signing_certificate=signs))
         return copies
 
     def _parse(self, content: bytes) -> _FileContent:

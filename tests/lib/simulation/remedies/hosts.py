@@ -56,6 +56,14 @@ def _may_destroy(simulation: Simulation, key: Key | None) -> bool:
     return not can_be_archived and not can_recover(simulation, key.key_id)
 
 
+def _may_waive_archives(simulation: Simulation, location: str) -> bool:
+    """Return whether a waiver is needed for a key at a location, and loses no other identity of an age file."""
+    state = simulation.state
+    keys = [state.find_key(location), *(copy.key for copy in state.copies if copy.path.startswith(f"{location}#age-"))]
+    to_keep = [key for key in keys if key and not _may_destroy(simulation, key)]
+    return len(to_keep) < len(keys) and all(can_recover(simulation, key.key_id) for key in to_keep)
+
+
 @action
 def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Set an option in an item of ``keyops_keys``, unless that accepts a loss that can be avoided."""
@@ -66,7 +74,7 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if option == "lost" and can_recover(simulation, remedy["key_id"]):
         return
     accepts_loss = option in ("destroy_unarchived", "old_keys")
-    if accepts_loss and not _may_destroy(simulation, simulation.state.find_key(remedy["key"])):
+    if accepts_loss and not _may_waive_archives(simulation, remedy["key"]):
         return
     host, name = found
     for sharer in simulation.world.list_sharers(host, name):
