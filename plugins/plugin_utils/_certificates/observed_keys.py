@@ -77,6 +77,7 @@ class ObservedKey:
         missing_after: The number of the last event when a run last found the key missing, or 0. The status takes a
             later recovery as a sighting. Only vault servers need it, because a recovery cannot write these notes there.
         restored: The digest of the certificate that a rollback has put back; empty for a key that needs none.
+        is_reassigned: The key is that of a person who has left, and its item names another owner.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -87,6 +88,7 @@ class ObservedKey:
     seen: str = ""
     missing_after: int = 0
     restored: str | None = None
+    is_reassigned: bool = False
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -125,6 +127,7 @@ _KEY_FIELDS = {
     "is_pending": bool,
     "seen": str,
     "missing_after": int,
+    "is_reassigned": bool,
 }
 _CERTIFICATE_FIELDS = get_type_hints(Certificate)
 
@@ -272,6 +275,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["missing_after"]
     if not observed.is_rolled_back:
         del members["restored"]
+    if not observed.is_reassigned:
+        del members["is_reassigned"]
     del members["is_missed_now"]
     return members
 
@@ -287,7 +292,7 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
-    members = {"seen": "", "missing_after": 0, **stored}  # these members are optional
+    members = {"seen": "", "missing_after": 0, "is_reassigned": False, **stored}  # these members are optional
     restored = members.pop("restored", None)
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):

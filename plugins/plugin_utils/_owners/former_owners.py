@@ -18,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import ObservedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -53,6 +55,26 @@ def keep(
             kept.items[index] = {**items[index], "key_owner": owner}
             kept.warnings.append(_explain(rows[index], owner))
     return kept
+
+
+def mark_reassigned(vault: Vault, items: Sequence[declared_owners.OwnedItem], keys: ObservedKeys) -> None:
+    """Mark the recorded keys of people who have left whose items name a new owner. The status reads no inventory."""
+    key_ids = {}
+    for item in items:
+        observed = keys.get(item.location)
+        if observed is None:
+            continue
+        observed.is_reassigned = False
+        if observed.certificate and item.people and not observed.has_services:
+            key_ids[item] = observed.certificate.key_id
+    if not key_ids:
+        return
+
+    departed_keys = departures.find_keys(vault, key_ids.values())
+    candidates = [item for item, key_id in key_ids.items() if key_id in departed_keys]
+    skipped = declared_owners.find_departed(vault, candidates)
+    for item in candidates:
+        keys[item.location].is_reassigned = item not in skipped
 
 
 def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: str) -> str | None:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate, key_services
@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -36,11 +38,17 @@ class PassObservations:
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
 
-    def record(self, vault: Vault | None, host: str, playbook_dir: str) -> list[str]:
+    def record(self, vault: Vault | None, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> list[str]:
         """Record the keys, and the CAs that have just certified one. Return warnings."""
+
+        def change(keys: ObservedKeys) -> None:
+            self._apply(keys)
+            if vault is not None:
+                former_owners.mark_reassigned(vault, owned, keys)
+
         certified = self._list_certified()
         if any(item["certificate"] for item in self.params["generate"]):
-            warnings = observed_keys.update(vault, host, self._apply)
+            warnings = observed_keys.update(vault, host, change)
         else:  # the role certify only installs certificates
             new = {key: text for key, text in self.certificates.items() if key in certified}
             warnings = observed_keys.record_new_certificates(vault, host, new)

@@ -133,6 +133,8 @@ class HostFacts:
     has_other_certificate: bool = False
     obstacle: str | None = None
     supplied: SuppliedCertificate | None = None
+    #: The key is itself an old one, because its store uses a key that the collection cannot read.
+    is_predecessor: bool = False
 
 
 @dataclass(frozen=True)

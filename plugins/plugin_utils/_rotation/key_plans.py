@@ -125,6 +125,8 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)
+    if host.is_predecessor and host.key_id in criteria.compromised and not host.successor:
+        return KeyPlan("current", generated=generated)  # predecessor_plans.py has it removed
     if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
         without_supplied = plan_key(options, replace(host, supplied=None), vault, criteria)
         return _plan_supplied(without_supplied, options, host.supplied, host.certificate)

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
@@ -324,6 +324,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:
         supplied = SuppliedCertificate(parse_optional_time(row["supplied"].not_before), row["supplied"].problem)
+    holds_key_history = KeyLocation.of_item(key.item).capabilities.holds_key_history
     return HostFacts(
         key_id=row["key_id"],
         algorithm=row["algorithm"],
@@ -337,6 +338,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
         supplied=supplied,
+        is_predecessor=holds_key_history and any(old["key_id"] == row["key_id"] for old in row["old"]),
     )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
@@ -16,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
@@ -32,6 +34,20 @@ def record(state: RotationState) -> list[str]:
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
         warnings += issuer_upkeep.record_dates(issuers, state.vault, state.playbook_dir)
     return warnings
+
+
+def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:
+    """Return whether the status shows a rollback for the certificate that a key has."""
+    if row["is_restored"]:
+        return True
+    certificate = _read_certificate(row)
+    if state.vault is None or certificate is None:
+        return False
+    try:
+        keys = observed_keys.read_all(state.vault, [state.host])[state.host]
+    except VaultForbidden:  # provisioning warns that the credential lacks this right
+        return False
+    return any(observed.restored == certificate.digest for observed in keys.values())
 
 
 def _list_revoked(state: RotationState) -> list[str]:
@@ -74,6 +90,7 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
 
     if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory
         managed_keys.record(state.vault, state.host, new_paths)
+        former_owners.mark_reassigned(state.vault, state.items.owned, keys)
 
 
 def _end_abandoned_rollback(row: CheckedRow, observed: ObservedKey) -> None:

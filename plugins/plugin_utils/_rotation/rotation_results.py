@@ -20,7 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import shared_switches, supplied_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    rotation_observations,
+    shared_switches,
+    supplied_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
@@ -60,6 +64,10 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
         remedy = _offer_certification("Get a valid certificate and run again", key)
+        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+    elif rotation_observations.is_rolled_back(state, row):
+        message = f"Its last change was rolled back, and its successor waits: {row['problem']}"
+        remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
         state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
     else:
         progress.outcome = "waiting"

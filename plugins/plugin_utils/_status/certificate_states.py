@@ -118,7 +118,7 @@ class _Standing:
             return WITHDRAWN
         if certificate is None:
             return None
-        if certificate.key_id in self._departed and not observed.has_services:
+        if certificate.key_id in self._departed and not (observed.has_services or observed.is_reassigned):
             return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"

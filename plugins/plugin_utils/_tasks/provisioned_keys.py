@@ -159,7 +159,7 @@ def _run_for_keys(task: _Task, declared: Sequence[object], cas: DeclaredCas | No
         result["changed_keys"] = _list_changed_keys(result, task.check_mode)
         result = add_warnings(result, _warn_of_due_certificates(task, host, outcome, ahead))
         result = add_warnings(result, _record_managed_keys(task))
-        result = add_warnings(result, _record_observations(task, host, outcome, services))
+        result = add_warnings(result, _record_observations(task, host, outcome, services, owned))
         result = add_warnings(result, compare_addresses(task, [*task.params["generate"], *task.params["certify"]]))
         _record_owners(task, owned, outcome)
 
@@ -539,13 +539,19 @@ def _record_managed_keys(task: _Task) -> list[str]:
     return []
 
 
-def _record_observations(task: _Task, host: HostPass, outcome: PassResult, services: AnyHostReply | None) -> list[str]:
+def _record_observations(
+    task: _Task,
+    host: HostPass,
+    outcome: PassResult,
+    services: AnyHostReply | None,
+    owned: Sequence[declared_owners.OwnedItem],
+) -> list[str]:
     """Record the keys' certificates for the status, and return warnings."""
     if task.vault is None or task.check_mode:
         return []
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, outcome, host.certificates | host.installed, service_rows)
-    return observations.record(task.vault, task.host, task.playbook_dir)
+    return observations.record(task.vault, task.host, task.playbook_dir, owned)
 
 
 def compare_addresses(task: ControllerTask[object], items: Iterable[Mapping[str, object]]) -> list[str]:

@@ -396,16 +396,20 @@ def test_identities_below_an_unsupported_one_can_be_removed(fleet):
 @pytest.mark.system
 @pytest.mark.full
 @pytest.mark.parametrize("count", [1, 2])
-def test_a_stolen_identity_below_an_unsupported_one_is_removed_as_the_refusal_says(fleet, count):
+def test_a_stolen_identity_below_an_unsupported_one_is_removed(fleet, count):
     secrets = fleet.adopt(count)
     fleet.write(POST_QUANTUM + fleet.path.read_bytes())
     settings = {"keyops_compromised_keys": fleet.key_ids[:1], "keyops_reason": "stolen"}
-    assert "Remove the old X25519 identities" in fleet.fail("compromise", "run this again", **settings).screen
-    items = [fleet.item] if count > 1 else []
-    fleet.host.variables["keyops_keys"] = [*items, {"key": fleet.locate(0), "state": "absent"}]
-    fleet.run("provision")
+    fleet.play("compromise", check_mode=True, **settings)
+    assert list_secrets(fleet.path) == secrets
     fleet.run("compromise", **settings)
     assert fleet.path.read_bytes().startswith(POST_QUANTUM) and list_secrets(fleet.path) == secrets[1:]
+    fleet.run("compromise", **settings)
+    if count == 1:
+        fleet.fail("provision", "remove its item")
+        fleet.host.variables["keyops_keys"] = []
+    fleet.run("provision")
+    assert not fleet.run("rotate").changed
 
 
 def test_bad_input_is_refused_before_anything_changes(fleet):

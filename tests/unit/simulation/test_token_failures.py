@@ -8,6 +8,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from harness import prerequisites
 from hsm import in_process
 from hsm.tokens import SOFTHSM
@@ -186,3 +187,23 @@ def test_key_without_a_label_in_its_uri_is_renewed(world):
     outcome = play(world, "rotate", keyops_rotate_before=world.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ"))
     assert outcome.succeeded and "Replace id= in its URI with object=" in outcome.screen
     assert Path(item["certificate"]).read_text() != certificate
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("is_on_token", [False, True])
+def test_a_bought_certificate_is_installed_for_a_reused_key(world, is_on_token):
+    host = add_host(world, "hsm-tls")
+    item = host.items["hsm-tls"]
+    item.update(reuse_key=True, certificate_on_token=is_on_token)
+    assert play(world, "provision").succeeded
+    item["issuer"] = False
+    path = Path(item["certificate"] + ".next")
+    path.write_bytes(world.authority.answer(x509.load_pem_x509_csr(Path(item["request"]["path"]).read_bytes())))
+    bought = x509.load_pem_x509_certificate(path.read_bytes())
+
+    outcome = play(world, "rotate")
+    assert outcome.succeeded, outcome.message
+    assert x509.load_pem_x509_certificate(Path(item["certificate"]).read_bytes()) == bought and not path.exists()
+    stored = [found.certificate for found in host.token.read_objects() if found.certificate]
+    assert stored == ([bought] if is_on_token else [])
+    assert not play(world, "rotate").changed

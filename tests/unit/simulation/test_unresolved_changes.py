@@ -8,6 +8,7 @@ import json
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from plays import story
 from simulation import drill
 from simulation.player import playbooks
@@ -90,6 +91,34 @@ def test_a_rollback_ends_when_the_operator_removes_the_successor(simulation):
     assert report(simulation) == (["valid"], [])
 
 
+def buy_certificate(world, csr, path):
+    path.write_bytes(world.authority.answer(x509.load_pem_x509_csr(Path(csr).read_bytes())))
+
+
+@pytest.mark.full
+def test_a_rollback_fails_every_rotation_while_the_successor_waits_for_another_certificate(simulation):
+    world = simulation.world
+    host = provision(simulation, "api")
+    item = host.items["api"]
+    item["issuer"] = False
+    assert playbooks.play(world.build_site(), replace_key(simulation, item)).succeeded
+    csr, reply = item["request"]["path"] + ".next", Path(item["certificate"] + ".next")
+    buy_certificate(world, csr, reply)
+    host.set_service_fault("nginx", "fails")
+    assert "were restored" in playbooks.play(world.build_site(), Run("rotate")).message
+
+    host.set_service_fault("nginx", "")
+    reply.unlink()
+    for check_mode in (True, False):
+        outcome = playbooks.play(world.build_site(), Run("rotate", check_mode=check_mode))
+        assert not outcome.succeeded and "rolled back" in outcome.message and str(reply) in outcome.message
+    assert report(simulation) == (["rolled_back"], [ROLLED_BACK])
+
+    buy_certificate(world, csr, reply)
+    assert playbooks.play(world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == (["valid"], [])
+
+
 @pytest.mark.full
 def test_the_rollback_of_a_key_without_a_certificate_is_shown(simulation, tmp_path):
     world = simulation.world
@@ -142,6 +171,12 @@ def test_a_departed_persons_item_is_exempt_until_it_is_reassigned(simulation):
     assert report(simulation) == (["withdrawn"], [])
     item["key_owner"] = "bob@example.com"
     assert report(simulation)[1] == [REVOKED]
+    simulation.run(Run("provision"))
+    assert report(simulation) == (["revoked"], [REVOKED])
+
+    item["key_owner"] = "alice@example.com"
+    assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
+    assert report(simulation) == (["withdrawn"], [])
 
 
 @pytest.mark.full

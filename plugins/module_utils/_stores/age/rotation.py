@@ -29,12 +29,13 @@ class AgeRotation(FileRotation):
     """The age identity files of one call."""
 
     def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
-        """Return the identities after the first; none if the item names one identity instead of the file."""
+        """Return the identities that are not in use; none if the item names one identity instead of the file."""
         file = age_files.read(rotation.location)
         if file.file is None or file.path != rotation.location:
             return []
         modified = rotation_files.read_modification_time(file.path)
-        return [StoredKey(location, key.facts, modified) for location, key in list(file.keys.items())[1:]]
+        identities = [StoredKey(location, key.facts, modified) for location, key in file.keys.items()]
+        return identities if file.unsupported_in_use else identities[1:]
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
         """Take the IDs from the identities."""

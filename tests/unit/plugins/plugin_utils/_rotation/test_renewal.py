@@ -17,6 +17,7 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import pkcs12
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import authority, create_csr, signed_by_openssl
 from plays import story
@@ -683,3 +684,59 @@ def test_a_bought_certificate_of_another_key_is_not_installed(site, advance, tmp
     advance(17)
     assert site.rotate(item)["error_class"] == "CertificateRefused"
     assert read_certificate(item) == old and path.exists()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("has_rotation_dir", [False, True])
+@pytest.mark.parametrize("name", ["www.p12", "www.both", None])
+def test_a_bought_certificate_is_found_and_rolled_back_in_every_layout(site, name, has_rotation_dir):
+    item = site.item("www", reuse_key=True, reload=["web"])
+    if name:
+        item["key"] = item["certificate"] = str(site.host.folder / name)
+    if name == "www.p12":
+        item["passphrase"] = "correct horse"
+    path = Path(item["certificate"] + (".crt.next" if name else ".next"))
+    if has_rotation_dir:
+        item["rotation_dir"] = str(site.host.folder / "rotation")
+        path = Path(item["rotation_dir"], f"{path.parent.name}_{path.name}")
+
+    def read():
+        if name != "www.p12":
+            return read_id(item), read_certificate(item)
+        key, certificate, _chain = pkcs12.load_key_and_certificates(Path(item["key"]).read_bytes(), b"correct horse")
+        return key.public_key(), certificate
+
+    site.roles.services["web"] = service = Service(lambda: None if site.rejected(read()[1]) else [read()[1]])
+    site.provision(item)
+    key, old = read()
+    csr = Path(item["request"]["path"]).read_text()
+    site.issuer = None
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    path.write_text(signed_by_openssl(site.estate.authority, csr, "-days", "90"))
+    bought = x509.load_pem_x509_certificate(path.read_bytes())
+
+    site.rejected = lambda certificate: certificate != old
+    assert site.rotate(item)["error_class"] == "ServiceError"
+    assert read() == (key, old) and path.exists()
+    site.rejected = lambda certificate: False
+    assert list_outcomes(site.rotate(item)) == {"www": "renewed"}
+    assert (read(), service.served, path.exists()) == ((key, bought), [bought], False)
+    assert not site.rotate(item)["changed"]
+
+
+@pytest.mark.full
+def test_a_bought_certificate_that_is_older_than_the_installed_one_is_not_installed(site, advance):
+    item = site.item("www", reuse_key=True)
+    site.provision(item)
+    advance(17)
+    assert list_outcomes(site.rotate(item)) == {"www": "renewed"}
+    installed = read_certificate(item)
+    path, bought = buy_certificate(site, item)
+    assert bought.not_valid_before_utc < installed.not_valid_before_utc
+    result = site.rotate(item)
+    assert not result.get("failed") and any("older than the installed" in text for text in result["warnings"])
+
+    advance(34)
+    result = site.rotate(item)
+    assert result["error_class"] == "CertificateRefused" and "older than the installed" in result["msg"]
+    assert read_certificate(item) == installed and path.exists()
