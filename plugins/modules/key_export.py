@@ -215,6 +215,10 @@ notes:
   - A file that this host cannot decrypt (generated password, encrypted envelope) is recognized by its digest, which is
     stored in O(state_dir) with public metadata. To get a new password, remove the file first.
   - The module does not detect a changed password for a file that is encrypted with O(exports[].encrypt_to).
+  - An envelope stays encrypted to its certificate after that expires. With a renewed certificate, the next run encrypts
+    the file again if the key is still on the host.
+  - The envelope of the form V(eml) is not authenticated, because few mail clients support that. The password
+    authenticates the attached file.
 seealso:
   - module: keyops.lifecycle.private_key
   - module: keyops.lifecycle.key_recovery

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
+#: The search stops with a warning after this many files, or after _MAX_TOTAL_SIZE bytes. It omits subdirectories.
 _MAX_FILES = 10_000
 #: A CRL must begin within this many bytes of its file.
 _HEAD_SIZE = 1024 * 1024

@@ -9,6 +9,9 @@
 
 Each certificate, even a malformed one, is parsed once, however many copies exist. Everything that is kept is public or
 encrypted, and limited in number and size.
+
+The tests compare the search with OpenSSL on the files of cryptography-vectors (test_discovery_corpus.py), and fuzz it.
+Files from keytool, OpenSSL's tpm2 provider and ``wg genkey`` were checked only once, by hand.
 """
 
 from __future__ import annotations

@@ -5,6 +5,16 @@
 """Convert an audit to a cryptography bill of materials (CBOM) in CycloneDX 1.6.
 
 The same audit always gives the same document. It has no key material, and omits what is unknown.
+
+Its components, whose form other programs rely on:
+
+- ``private-key``: one for each key on a host, with its locations as ``HOST:PATH``, and the properties ``keyops:usage``,
+  ``keyops:archived`` and ``keyops:quantum-risk``.
+- ``secret-key``: one for each current disk key, with its volume and ``keyops:archived``.
+- ``certificate``: one for each distinct certificate, with ``keyops:serial`` and up to 8 locations per host.
+- ``public-key``: one for each certified key, with the key ID as ``id``.
+- ``algorithm``: one for each algorithm and purpose. ``nistQuantumSecurityLevel`` is 0 if a quantum computer would
+  break it, and absent if that is unknown.
 """
 
 from __future__ import annotations
