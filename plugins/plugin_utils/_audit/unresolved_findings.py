@@ -40,9 +40,11 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
         return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))
 
     rolled_back: set[tuple[str, str]] = set()
+    reassigned: set[tuple[str, str]] = set()  # only a run sees an owner that the host's variables name
     for host, entries in recorded.items():
         rolled_back.update((host, location) for location, entry in entries.items() if entry.is_rolled_back)
-    skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed])
+        reassigned.update((host, location) for location, entry in entries.items() if entry.is_reassigned)
+    skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
     return replace(observed, revoked=frozenset(revoked), rolled_back=frozenset(rolled_back), skipped=skipped)
 
 

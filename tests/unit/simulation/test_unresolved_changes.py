@@ -180,6 +180,18 @@ def test_a_departed_persons_item_is_exempt_until_it_is_reassigned(simulation):
 
 
 @pytest.mark.full
+def test_an_item_is_also_reassigned_by_the_owner_of_its_host(simulation):
+    host = provision(simulation, "alice")
+    assert simulation.run(DEPARTURE).succeeded
+    item = host.items["alice"]
+    del item["key_owner"]
+    item["request"] = {**item["request"], "subject": "CN=Bob", "subject_alt_name": ["email:bob@example.com"]}
+    host.variables["keyops_key_owner"] = "bob@example.com"
+    playbooks.play(simulation.world.build_site(), Run("provision"))
+    assert report(simulation) == (["revoked"], [REVOKED])
+
+
+@pytest.mark.full
 def test_a_departed_persons_item_with_a_service_is_not_exempt(simulation):
     host = provision(simulation, "alice")
     assert simulation.run(DEPARTURE).succeeded
