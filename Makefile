@@ -120,9 +120,14 @@ repetitions: setup
 		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lrE '^from harness import .*soak' tests/integration tests/unit | sort)
 
 .PHONY: systemd
-systemd: ## Let a timer renew nginx's certificate under real systemd, in an emulated machine (root)
+systemd: systemd-late-failure ## Let a timer renew nginx's certificate under real systemd, in an emulated machine (root)
 	$(step) "systemd: a timer, nginx and a failed restart in an emulated machine"
 	@$(run) $(needs) $@ root debootstrap qemu-system-x86 e2fsprogs -- tests/tools/stage systemd tests/systemd/run
+
+.PHONY: systemd-late-failure
+systemd-late-failure: ## Rotate the key of a unit that exits after its restart, in an emulated machine (root)
+	$(step) "systemd: a unit exits on its new key after it was seen active"
+	@$(run) $(needs) $@ root debootstrap qemu-system-x86 e2fsprogs -- tests/tools/stage $@ tests/systemd/run late_failure
 
 .PHONY: systemd-unlock
 systemd-unlock: setup ## Type a recovered disk key at systemd's prompt while an emulated machine boots (root)

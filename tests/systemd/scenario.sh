@@ -2,21 +2,15 @@
 # shellcheck shell=bash
 # Runs in the emulated machine (see ./run), which is both the controller and the web server. Only the timer starts rotate.
 set -euo pipefail
+# shellcheck source=tests/systemd/steps.sh
+. "$(dirname "$0")/steps.sh"
 job=keyops-job-rotate
 log=/var/log/keyops/rotate/rotate.log
 tls=/etc/nginx/tls
 
-step() { echo "scenario: $* (at $SECONDS s)"; }
-fail() {
-    echo "scenario: FAILED: $*"
-    exit 1
-}
-# expect DESCRIPTION ACTUAL EXPECTED
-expect() { [ "$2" = "$3" ] || fail "$1 is '$2', not '$3'"; }
 show_logs() { journalctl --no-pager --lines 40 --unit nginx --unit "$job"; tail -n 200 "$log"; }
 trap show_logs EXIT
 
-read_property() { systemctl show --value --property "$2" "$1"; }
 read_metric() { sed -n "s/^keyops_job_$1{.*} //p" /var/lib/keyops/metrics/keyops_rotate.prom; }
 read_serial() { openssl x509 -noout -serial "$@"; }
 read_served_serial() {
