@@ -20,8 +20,8 @@ PREFIX = "keyops_"
 
 _COLLECTION = Path(__file__).parents[3]
 _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
-#: An option of an argument spec of a role.
-_OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
+#: An option of an argument spec of a role. One that Ansible must not evaluate is listed there as an alias.
+_OPTION = re.compile(rf"^      (?:  aliases: \[)?({PREFIX}\w+)[:\]]", re.MULTILINE)
 #: A variable that a playbook defines itself, in ``vars`` or with ``register``.
 _DEFINED_BY_PLAYBOOK = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
 #: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a

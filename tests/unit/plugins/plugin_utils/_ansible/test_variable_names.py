@@ -84,6 +84,15 @@ def test_known_internal_and_registered_variables_are_no_mistakes() -> None:
     assert variable_names.find_unknown({**known, "keyops_mine": {"changed": False, "results": []}}) == []
 
 
+def test_every_documented_variable_may_be_set() -> None:
+    """The test includes ``given``, because any name that a role mentions is known until a user sets it."""
+    schema = (ROOT / "schemas/inventory.schema.json").read_text()
+    in_schema = set(re.findall(r'"(keyops_\w+)": \{', schema))
+    assert "keyops_disks" in in_schema
+    documented = dict.fromkeys(in_schema | OPTIONS)
+    assert variable_names.find_unknown(documented, given=documented) == []
+
+
 def test_a_fact_of_the_collection_is_no_mistake() -> None:
     facts: dict[str, object] = {"keyops_age_recipients": {}}
     assert variable_names.find_unknown(facts, given=facts) == []
