@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
@@ -49,6 +50,7 @@ _ROTATE_WITHOUT_ISSUER = (
     "one run suffices."
 )
 _RENEW_MANUALLY = "Replace the certificate yourself, or set certificate, request and issuer in keyops_keys."
+_ACCEPT_OLD_KEY = "If the key is kept only to decrypt old data, accept this finding."
 
 
 @dataclass(frozen=True)
@@ -133,17 +135,17 @@ class Planner:
         if self._vault and key.key_id in self._vault.departed:
             return _explain_departure(key)
         if not _is_rotatable(key):
-            return _RENEW_MANUALLY
+            return _explain_manual_renewal(usage)
 
         options = self._build_options(key)
         if options.certificate is None:
-            return _RENEW_MANUALLY
+            return _explain_manual_renewal(usage)
 
         plan = self._plan(key, usage, options, installed, self.get_criteria(key.host))
         for reason in plan.reasons:
             if reason.is_overdue and reason.futility:
                 return f"{reason.futility}."
-        return _explain_plan(plan, options) or _RENEW_MANUALLY
+        return _explain_plan(plan, options) or _explain_manual_renewal(usage)
 
     def advise_on_age(self, key: ObservedKey, usage: str | None) -> str:
         """Return the remedy for a key past its originator usage period, or "" if rotation does not manage the key."""
@@ -266,6 +268,12 @@ class Planner:
 
 def _explain_departure(key: ObservedKey) -> str:
     return f"Its owner has left, so it is not renewed. {declared_owners.offer_removal(key.path)}."
+
+
+def _explain_manual_renewal(usage: str | None) -> str:
+    """Return the remedy for a certificate that no rotation renews."""
+    remedy = offer(_RENEW_MANUALLY, "investigate")
+    return f"{remedy} {_ACCEPT_OLD_KEY}" if usage in NONSIGNING else remedy
 
 
 def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:

@@ -100,6 +100,23 @@ def test_the_remedy_follows_the_plan(audit, days, options, facts, remedy):
     assert remedy in finding["remedy"]
 
 
+@pytest.mark.parametrize(
+    ("usage", "actions"), [("signature", {"investigate"}), ("key_agreement", {"investigate", "accept_finding"})]
+)
+def test_certificate_that_nothing_renews_may_be_accepted_for_old_data(audit, monkeypatch, usage, actions):
+    monkeypatch.setattr(_remedies, "_offers", {})
+    host = made.Host()
+    key = made.new_key()
+    host.key("/k", key, usage=usage)
+    host.certificate("/k.pem", key, start=times.parse(in_days(-400)), days=365)
+
+    (finding,) = select(audit({"web1": host}, declared={"web1": [{"key": "/k"}]}))
+
+    assert "Replace the certificate yourself" in finding["remedy"]
+    offered = _remedies.attach({"remedy": finding["remedy"]})["remedies"]
+    assert {remedy["action"] for remedy in offered} == actions
+
+
 def test_programs_are_offered_only_the_path_of_the_expiring_chain(audit, monkeypatch):
     monkeypatch.setattr(_remedies, "_offers", {})
     result = audit({"web1": build_host(0, 200, 2)}, declared={"web1": [ITEM]}, renewal=WITH_ISSUER)
