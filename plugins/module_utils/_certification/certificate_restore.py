@@ -76,6 +76,14 @@ def restore(item: Item, state_dir: str) -> None:
     safe_files.replace_all([new_file], [current.file])
 
 
+def was_supplied(rejected: UninstalledCertificate) -> bool:
+    """Return whether a rejected certificate came from the operator's file ``*.next``, and so answered no order.
+
+    Only that file brings it back. The kept copy is never installed.
+    """
+    return not rejected["asked"]
+
+
 def describe_rejected(item: Item, state_dir: str) -> str:
     """Return a sentence for the operator on what happens to the rejected certificate, and how to discard it."""
     path = uninstalled_certificates.build_path(state_dir, item["certificate"])

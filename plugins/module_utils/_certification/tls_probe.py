@@ -114,7 +114,7 @@ def _compare(
         except _NegotiationFailed as error:
             return f"does not start TLS with starttls: {protocol} ({error})"
         except OSError as error:
-            return f"completes no TLS handshake ({_describe_error(error)})"
+            return f"completes no TLS handshake ({_describe_error(error)}){_suggest_starttls(error, protocol)}"
     if served == leaf:
         return None
 
@@ -260,6 +260,13 @@ def _describe_certificate(certificate: bytes) -> str:
         raise FormatError("its expiry is malformed")
     day = digits[:8].decode()
     return f"serial {serial:x}, expires {day[:4]}-{day[4:6]}-{day[6:]}"
+
+
+def _suggest_starttls(error: OSError, protocol: str | None) -> str:
+    """Return a remedy if the server may expect plain text first, so that it greets or hangs up; else ""."""
+    if protocol or not isinstance(error, (ssl.SSLError, ConnectionError)) or "alert" in _describe_error(error):
+        return ""
+    return "; if the service begins in plain text, set verify.starttls to smtp, imap or postgres"
 
 
 def _describe_error(error: OSError) -> str:

@@ -86,7 +86,7 @@ class CurrentCertificate(TypedDict):
     leaf: str | None
     #: The key of the file's first certificate, if none is for this key.
     other_key_id: str | None
-    #: It was put back in place of a certificate of the same key that a service rejected.
+    #: It was put back in place of a certificate of the same key that a service rejected, and that is not withdrawn.
     is_restored: bool
 
 

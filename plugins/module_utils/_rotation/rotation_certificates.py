@@ -16,6 +16,7 @@ from typing import cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
+    certificate_restore,
     installed_certificates,
     uninstalled_certificates,
 )
@@ -265,6 +266,9 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     description = describe.describe_certificate(leaf)
     issuer_note = installed_certificates.read_note(state_dir, current)
     rejected = uninstalled_certificates.read(state_dir, str(item["certificate"]))
+    is_restored = rejected["restored"] == canonical.hash_bytes(leaf.der)
+    if is_restored and certificate_restore.was_supplied(rejected):
+        is_restored = os.path.exists(get_successor_path(item))  # its removal withdraws the change
     return CurrentCertificate(
         not_before=description["not_before"],
         not_after=description["not_after"],
@@ -272,7 +276,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex(),
         other_key_id=None,
-        is_restored=rejected["restored"] == canonical.hash_bytes(leaf.der),
+        is_restored=is_restored,
     )
 
 

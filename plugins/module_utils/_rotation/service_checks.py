@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_restore,
     served_certificates,
+    uninstalled_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
@@ -175,5 +176,17 @@ def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str
                 )
             return
         certificate_restore.restore(_to_certificate_item(item), state_dir)
-        advice = certificate_restore.describe_rejected(_to_certificate_item(item), state_dir)
-        warnings.append(f"{item['key']}: {advice}")
+        warnings.append(f"{item['key']}: {_describe_rejected(item, state_dir)}")
+
+
+def _describe_rejected(item: KeyItem, state_dir: str) -> str:
+    """Return what happens to a rejected certificate of the key in use, and how to discard it."""
+    certificate_item = _to_certificate_item(item)
+    rejected = uninstalled_certificates.read(state_dir, certificate_item["certificate"])
+    if not certificate_restore.was_supplied(rejected):
+        return certificate_restore.describe_rejected(certificate_item, state_dir)
+    path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
+    return (
+        f"The next rotation installs {path} again. To try another certificate, replace that file; to withdraw the "
+        "change, remove it. Then run rotate"
+    )

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     owner_keys,
@@ -31,23 +32,29 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import SUCCESSOR_SUFFIX
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 _ACTION = "departure"
+_PASSED_ON = "Now another owner's; rotate any key that the person could have copied"
+_STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What one call has done, with the sections of its report."""
+    """What one call has done, with the sections of its report. ``manual_steps`` do not fail the run."""
 
     changed: bool
     sections: list[Section]
     revoked: revocations.RevocationStatus = field(default_factory=revocations.RevocationStatus)
+    manual_steps: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -59,6 +66,7 @@ class Departure:
     owner: str
     options: IncidentOptions
     check_mode: bool
+    inventory: Sequence[str]
 
     def record(self, items: Sequence[OwnedItem], hosts: Collection[str]) -> Outcome:
         """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault."""
@@ -80,9 +88,17 @@ class Departure:
             self.log.write(_ACTION, "success", revocations.list_event_keys(selected.certificates, revoked))
             revocations.record(self.vault, selected.certificates, revoked)
 
-        sections = self._list_sections(known, selected, items, revoked)
-        sections += self._list_copies(known, selected, hosts)
-        return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked)
+        once_owned = {key_id for key_id, owners in known.past_owners.items() if self.owner in owners}
+        copies = remaining_copies.find(self.vault, known, once_owned | selected.key_ids, set(hosts))
+        own_copies = [copy for copy in copies if copy.key_id in selected.key_ids]
+        passed_copies = [copy for copy in copies if copy.key_id not in selected.key_ids]
+        sections = self._list_sections(known, selected, items, revoked, copies)
+        sections += [
+            (_PASSED_ON, _describe_keys(known, copies, once_owned - selected.key_ids)),
+            (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
+        ]
+        manual_steps = self._list_manual_steps(own_copies, passed_copies)
+        return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked, manual_steps)
 
     def cancel(self) -> Outcome:
         """Record that the owner has returned, or raise OptionError if they have never left."""
@@ -163,24 +179,29 @@ class Departure:
                     found.append(f"{host}:{location} (not in the inventory)")
         return sorted(found)
 
-    def _list_copies(self, known: KnownKeys, selected: OwnerKeys, hosts: Collection[str]) -> list[Section]:
-        """Return the sections that name the keys which outlast the departure on hosts."""
-        once_owned = {key_id for key_id, owners in known.past_owners.items() if self.owner in owners}
-        passed_on = _describe_keys(known, once_owned - selected.key_ids)
-        copies = remaining_copies.describe(self.vault, known, selected.key_ids, set(hosts))
-        return [
-            ("Now another owner's; rotate any key that the person could have copied", passed_on),
-            ("May still be on hosts; give each an item with state: absent, and run provision", copies),
-        ]
+    def _list_manual_steps(self, own_copies: Sequence[Copy], passed_copies: Sequence[Copy]) -> list[str]:
+        """Return what the operator must do about the keys which outlast the departure on hosts."""
+        steps = []
+        for copy in filter(_is_in_use, passed_copies):
+            command = format_command(self.inventory, "rotate", f"keyops_rotate_key_ids={copy.key_id}")
+            steps.append(f"Replace {copy.host}:{copy.location}, unless its new owner is the same person: {command}")
+        if own_copies:
+            steps.append("Remove the keys that may still be on hosts, as described above.")
+        return steps
 
     def _list_sections(
-        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], revoked: revocations.RevocationStatus
+        self,
+        known: KnownKeys,
+        selected: OwnerKeys,
+        items: Sequence[OwnedItem],
+        revoked: revocations.RevocationStatus,
+        copies: Sequence[Copy],
     ) -> list[Section]:
         own_items = [item for item in items if self.owner in item.people]
         certified = {certificate.key_id for certificate in selected.certificates}
         archived = (selected.key_ids | certified) & known.archived
         disk_keys = {key_id for key_id in archived if locations.is_disk(known.latest[key_id].location)}
-        uncertified = _describe_keys(known, selected.key_ids - certified - disk_keys)
+        uncertified = _describe_keys(known, copies, selected.key_ids - certified - disk_keys)
         uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
         related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
         return [
@@ -189,11 +210,24 @@ class Departure:
             ("Not revoked, because it is a server's, a CA's or a team's", [one.summary for one in selected.mentions]),
             ("NOT covered; if this key_owner is the same person, repeat the command with that name", related),
             ("No unexpired certificate is known; have any that exists revoked by its CA", uncertified),
-            ("Archives, which are left as they are", _describe_keys(known, archived)),
+            ("Archives, which are left as they are", _describe_keys(known, copies, archived)),
             ("Items that are no longer provisioned or renewed", [f"{item.host}:{item.location}" for item in own_items]),
         ]
 
 
-def _describe_keys(known: KnownKeys, key_ids: Collection[str]) -> list[str]:
-    statements = [known.latest[key_id] for key_id in key_ids]
-    return sorted(f"{statement.host}:{statement.location} (key {statement.key_id})" for statement in statements)
+def _is_in_use(copy: Copy) -> bool:
+    """Return whether a copy is an item's current key, which a rotation replaces."""
+    if not copy.location or locations.is_disk(copy.location):
+        return False
+    return KeyLocation.parse(copy.location).without_rotation_suffix == copy.location
+
+
+def _describe_keys(known: KnownKeys, copies: Sequence[Copy], key_ids: Collection[str]) -> list[str]:
+    """Return a line for each key, with its present location, or else that of its item. Rotations rename keys."""
+    present = {(copy.host, copy.key_id): copy.location for copy in copies if copy.location}
+    lines = []
+    for key_id in key_ids:
+        statement = known.latest[key_id]
+        location = present.get((statement.host, key_id), statement.location.removesuffix(SUCCESSOR_SUFFIX))
+        lines.append(Copy(statement.host, location, key_id).describe())
+    return sorted(lines)

@@ -11,6 +11,7 @@ this collection has not made are unknown here; the audit finds them.
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
@@ -24,12 +25,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _REMOVALS = {"provision": "removed: ", "rotate": "destroyed: "}
 
 
-def describe(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collection[str]) -> list[str]:
-    """Return a line for each copy of these keys on these hosts that no run is known to have removed."""
+@dataclass(frozen=True, order=True)
+class Copy:
+    """A key on a host. The location of a recovered copy is unknown, and therefore empty."""
+
+    host: str
+    location: str
+    key_id: str
+
+    def describe(self) -> str:
+        """Return its line in a report."""
+        location = self.location or " wherever it was recovered to"
+        return f"{self.host}:{location} (key {self.key_id})"
+
+
+def find(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collection[str]) -> list[Copy]:
+    """Return each copy of these keys on these hosts that no run is known to have removed."""
     if not key_ids:
         return []
     removed = set()
-    lines = set()
+    copies = set()
     for event in event_log.verify(vault).events:
         if event.outcome != "success" or event.host not in hosts:
             continue
@@ -37,17 +52,17 @@ def describe(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Co
             if event.action in _REMOVALS and detail.startswith(_REMOVALS[event.action]):
                 removed.add((event.host, key_id))
             elif event.action == "recover" and key_id in key_ids:
-                lines.add(f"{event.host}: wherever it was recovered to (key {key_id})")
+                copies.add(Copy(event.host, "", key_id))
 
     for host, expected in location_notes.find_expected_by_host(vault, hosts).items():
         for location, key_id in expected.items():
             if key_id in key_ids and host in hosts:
-                lines.add(f"{host}:{location} (key {key_id})")
+                copies.add(Copy(host, location, key_id))
 
     for (host, key_id), location in _locate_unarchived(vault, known, key_ids).items():
         if host in hosts and (host, key_id) not in removed:
-            lines.add(f"{host}:{location} (key {key_id})")
-    return sorted(lines)
+            copies.add(Copy(host, location, key_id))
+    return sorted(copies)
 
 
 def _locate_unarchived(vault: Vault, known: KnownKeys, key_ids: Collection[str]) -> dict[tuple[str, str], str]:

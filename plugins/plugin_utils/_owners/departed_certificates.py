@@ -35,7 +35,7 @@ def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[Certif
             checked.append(_fail(plan, f"the CSR names {named[0]!r}, who has left. {remedy}"))
         elif key_id in departed_keys:
             remedy = offer(f"run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
-            checked.append(_fail(plan, f"the key's owner has left. Give its item another key_owner, and {remedy}"))
+            checked.append(_fail(plan, f"the key's owner has left. To give the next owner a new key, {remedy}"))
         else:
             checked.append(plan)
     return checked

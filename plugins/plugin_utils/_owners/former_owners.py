@@ -5,7 +5,8 @@
 """Keep the archived keys of a person who has left in that person's history, whoever their items name now.
 
 An item describes a location, and a workstation's locations pass to its next user. An archive under that user's name
-would release the former owner's key with every request for the new owner's keys.
+would release the former owner's key with every request for the new owner's keys. Without a recorded departure, the
+new name may be a correction, so the key passes on, with a warning.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import Ownership
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -33,7 +35,12 @@ class OwnedKeys:
 
 
 def keep(
-    vault: Vault, items: Sequence[KeyItem], rows: Sequence[FactsRow], vault_facts: KeysInVault, default_owner: str
+    vault: Vault,
+    host: str,
+    items: Sequence[KeyItem],
+    rows: Sequence[FactsRow],
+    vault_facts: KeysInVault,
+    default_owner: str,
 ) -> OwnedKeys:
     """Return the items, with the recorded owner for each key of a person who has left.
 
@@ -54,7 +61,28 @@ def keep(
         if rows[index]["key_id"] in departed_keys or departures.normalize(owner) in departed_owners:
             kept.items[index] = {**items[index], "key_owner": owner}
             kept.warnings.append(_explain(rows[index], owner))
+            continue
+        key_id = str(rows[index]["key_id"])
+        if all(revision.host != owner for revision in vault_facts.list_valid(key_id)):
+            ownership = Ownership(key_id, host, rows[index]["key"], items[index]["key_owner"] or default_owner)
+            kept.warnings.extend(warn_of_new_owner(ownership, owner))
     return kept
+
+
+def warn_of_new_owner(ownership: Ownership, former_owner: str) -> list[str]:
+    """Return a warning if a key passes from one person to another. A host is no person."""
+    owners = (former_owner, ownership.owner)
+    if ownership.host in owners or departures.normalize(former_owner) == departures.normalize(ownership.owner):
+        return []
+    remedy = "give this old or unused key an item of its own with state: absent"
+    if KeyLocation.parse(ownership.location).without_rotation_suffix == ownership.location:
+        remedy = f"replace the key: run rotate with -e keyops_rotate_key_ids={ownership.key_id}"
+    message = (
+        f"{ownership.host}: {ownership.location} passes from {former_owner} to {ownership.owner}, who can then also "
+        f"request any archive of it. Unless they are the same person, {remedy}. A key stays its owner's if you record "
+        "the departure first (playbook compromise, keyops_departed_owner)"
+    )
+    return [escape_controls(message)]
 
 
 def mark_reassigned(vault: Vault, items: Sequence[declared_owners.OwnedItem], keys: ObservedKeys) -> None:

@@ -38,7 +38,21 @@ class Ownership:
 
 
 def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mapping[str, str]) -> None:
-    """Note the owners that are new or have changed. ``locations`` is by key ID, and ``owners`` by location.
+    """Note the owners that are new or have changed. ``locations`` is by key ID, and ``owners`` by location."""
+    add(vault, host, find_changes(vault, host, locations, owners))
+
+
+def add(vault: Vault, host: str, ownerships: Iterable[Ownership]) -> None:
+    """Note the owners of keys on a host."""
+    changes = {ownership.key_id: partial(_encode, ownership) for ownership in ownerships}
+    if changes:
+        numbered.add(vault, partial(_build_path, host), changes)
+
+
+def find_changes(
+    vault: Vault, host: str, locations: Mapping[str, str], owners: Mapping[str, str]
+) -> dict[Ownership, str]:
+    """Return the statements that ``record`` would note, each with the key's owner so far.
 
     The key of a person who has left gets no other owner.
     """
@@ -48,21 +62,20 @@ def record(vault: Vault, host: str, locations: Mapping[str, str], owners: Mappin
         if owner:
             current[key_id] = Ownership(key_id, host, location, owner)
     if not current:
-        return
+        return {}
 
-    build_path = partial(_build_path, host)
-    latest = numbered.read_last(vault, build_path, current)
+    latest = numbered.read_last(vault, partial(_build_path, host), current)
     changes = {}
     for key_id, ownership in current.items():
         note = notes.load(latest.get(key_id, b""), _FORMAT, _MEMBERS)
         known_owner = note["key_owner"] if note else host
         if ownership.owner != known_owner:
-            changes[key_id] = partial(_encode, ownership)
+            changes[key_id] = known_owner
     if not changes:
-        return
+        return {}
     for key_id in departures.find_keys(vault, changes):
         del changes[key_id]
-    numbered.add(vault, build_path, changes)
+    return {current[key_id]: known_owner for key_id, known_owner in changes.items()}
 
 
 def read_all(vault: Vault) -> Iterable[Ownership]:

@@ -189,7 +189,7 @@ def run(
     if owners:
         key_owners: list[str | None] = [owners[str(row["key_id"])] for row in rows]
     else:
-        owned = former_owners.keep(task.vault, task.params["keys"], rows, vault_facts, params["key_owner"])
+        owned = former_owners.keep(task.vault, task.host, task.params["keys"], rows, vault_facts, params["key_owner"])
         task = replace(task, params={**task.params, "keys": owned.items})
         warnings += owned.warnings
         key_owners = [item["key_owner"] for item in owned.items]

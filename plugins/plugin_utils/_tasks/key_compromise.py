@@ -149,7 +149,9 @@ def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str])
 
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
-    departure = Departure(task.vault, task.log, departures.normalize(owner), task.params, task.check_mode)
+    departure = Departure(
+        task.vault, task.log, departures.normalize(owner), task.params, task.check_mode, task.inventory
+    )
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
     remaining_steps = outcome.revoked.list_remaining_steps()
     return {
@@ -164,7 +166,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
         "left": remaining_steps,
-        "lines": _finish_report(task, outcome.sections, remaining_steps),
+        "lines": _finish_report(task, outcome.sections, remaining_steps + outcome.manual_steps),
     }
 
 

@@ -72,7 +72,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import (
+    declared_owners,
+    former_owners,
+    owner_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     ca_order,
     first_certificates,
@@ -161,7 +165,7 @@ def _run_for_keys(task: _Task, declared: Sequence[object], cas: DeclaredCas | No
         result = add_warnings(result, _record_managed_keys(task))
         result = add_warnings(result, _record_observations(task, host, outcome, services, owned))
         result = add_warnings(result, compare_addresses(task, [*task.params["generate"], *task.params["certify"]]))
-        _record_owners(task, owned, outcome)
+        result = add_warnings(result, _record_owners(task, owned, outcome))
 
     if result.get("failed"):
         raise HostFailed(result)
@@ -188,12 +192,19 @@ def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _
     return replace(task, params=params)
 
 
-def _record_owners(task: _Task, owned: Sequence[declared_owners.OwnedItem], outcome: PassResult) -> None:
-    if task.vault is None or task.check_mode or outcome.fatal:
-        return
+def _record_owners(task: _Task, owned: Sequence[declared_owners.OwnedItem], outcome: PassResult) -> list[str]:
+    """Note the keys' owners, except in check mode, and return a warning for each key that passes to another person."""
+    if task.vault is None or outcome.fatal:
+        return []
     rows = outcome.steps["generated"].get("results", ())
     locations = {row["key_id"]: row["key"] for row in rows if row["key_id"]}
-    owner_notes.record(task.vault, task.host, locations, declared_owners.list_certified_owners(owned))
+    changes = owner_notes.find_changes(task.vault, task.host, locations, declared_owners.list_certified_owners(owned))
+    if not task.check_mode:
+        owner_notes.add(task.vault, task.host, changes)
+    warnings = []
+    for ownership, former_owner in changes.items():
+        warnings += former_owners.warn_of_new_owner(ownership, former_owner)
+    return warnings
 
 
 def prepare_archiving(task: ControllerTask[RecoveryGroupOptions]) -> None:

@@ -120,6 +120,27 @@ def test_a_rollback_fails_every_rotation_while_the_successor_waits_for_another_c
 
 
 @pytest.mark.full
+def test_a_rollback_ends_when_the_operator_removes_the_supplied_certificate(simulation):
+    world = simulation.world
+    host = provision(simulation, "api")
+    item = host.items["api"]
+    item.update(issuer=False, reuse_key=True)
+    installed = Path(item["certificate"]).read_bytes()
+    supplied = Path(item["certificate"] + ".next")
+    buy_certificate(world, item["request"]["path"], supplied)
+    host.set_service_fault("nginx", "fails")
+    rejected = playbooks.play(world.build_site(), Run("rotate"))
+    assert f"installs {supplied} again" in rejected.screen and "to withdraw the change, remove it" in rejected.screen
+    assert report(simulation) == (["rolled_back"], [ROLLED_BACK])
+
+    host.set_service_fault("nginx", "")
+    supplied.unlink()
+    assert playbooks.play(world.build_site(), Run("rotate")).succeeded
+    assert Path(item["certificate"]).read_bytes() == installed
+    assert report(simulation) == (["valid"], [])
+
+
+@pytest.mark.full
 def test_the_rollback_of_a_key_without_a_certificate_is_shown(simulation, tmp_path):
     world = simulation.world
     host = world.add_host("smime")

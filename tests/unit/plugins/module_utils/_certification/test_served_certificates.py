@@ -304,7 +304,9 @@ def test_openssl_with_two_certificates_and_client_authentication(pairs, version)
 @pytest.mark.parametrize("answer", [b"", b"220 mail.example.test ESMTP\r\n"])
 def test_another_protocol_is_reported(server, pairs, answer) -> None:
     server.listen(lambda connection: (connection.recv(65536), connection.sendall(answer)))
-    assert "completes no TLS handshake" in server.find_problem(pairs["new"], timeout=1)
+    problem = server.find_problem(pairs["new"], timeout=1)
+    assert "completes no TLS handshake" in problem
+    assert "set verify.starttls" in problem
 
 
 def stay_silent(connection: socket.socket) -> None:

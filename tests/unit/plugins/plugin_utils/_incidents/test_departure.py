@@ -299,6 +299,7 @@ def test_a_key_stays_hers_when_her_item_passes_to_another_owner(station):
     refused = station.run("provision", succeeds=False)
 
     assert f"keyops_rotate_key_ids={hers}" in refused.message
+    assert "another key_owner" not in refused.message
     assert f"stays archived for {ALICE}" in refused.screen
     assert list_history(station, BOB) == set()
 
@@ -391,6 +392,44 @@ def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departur
 
     assert read_key_id(shared) in station.leave().screen.partition("Now another owner's")[2]
     assert read_serials(shared).isdisjoint(station.revoked)
+
+
+@pytest.mark.system
+def test_keys_that_pass_on_before_the_departure_are_warned_of_and_left_to_do_until_they_are_rotated(station):
+    items = [
+        station.add("decrypt", "key_agreement", for_mail(ALICE), key_owner=ALICE),
+        station.add("sign", request=for_mail(ALICE), key_owner=ALICE),
+    ]
+    for check in (True, False):
+        assert "passes from" not in station.run("provision", check=check).screen
+    hers = [read_key_id(item) for item in items]
+    for item in items:
+        pass_to_bob(item)
+
+    assert f"decrypt.key passes from {ALICE} to {BOB}" in station.run("archive", check=True).screen
+    for check in (True, False):
+        screen = station.run("provision", check=check).screen
+        assert all(f"{item['key']} passes from {ALICE} to {BOB}" in screen for item in items)
+    assert "passes from" not in station.run("provision").screen
+
+    left = station.leave().screen.partition("Left to do:")[2]
+    named = re.findall(r"keyops.lifecycle.rotate -e keyops_rotate_key_ids=(\w+)", left)
+    assert named == hers
+    station.run("rotate", keyops_rotate_key_ids=named)
+    assert "Nothing." in station.leave().screen.partition("Left to do:")[2]
+
+
+@pytest.mark.system
+def test_the_report_gives_present_locations_and_leaves_the_removal_to_do(station):
+    item = station.add("decrypt", "key_agreement", key_owner=ALICE)
+    station.run("provision")
+    station.run("rotate", keyops_rotate_key_ids=[read_key_id(item)])
+
+    report, _, left = station.leave().screen.partition("Left to do:")
+
+    listed = re.findall(r"host1:(\S+) \(key (\w+)", report.partition("Archives")[2].partition("Items that")[0])
+    assert set(listed) == {(copy.path, copy.key.key_id) for copy in station.simulation.state.copies}
+    assert "Remove the keys" in left and "Nothing." not in left
 
 
 @pytest.mark.parametrize(
