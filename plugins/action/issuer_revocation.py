@@ -19,5 +19,5 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.REVOCATION,))
     process = staticmethod(run)
-    only_reads_vault = True
+    accepts_read_only_vault = True
     accepts_missing_vault = True

@@ -25,5 +25,5 @@ class ActionModule(LifecycleAction):
 
     def _validate_options(self) -> dict[str, Any]:
         params = super()._validate_options()
-        self.only_reads_vault = params["days"] is None  # a revocation must work with a read-only vault
+        self.accepts_read_only_vault = params["days"] is None  # a revocation must work with a read-only vault
         return params

@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     OptionError,
     PolicyError,
+    VaultError,
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
@@ -148,6 +149,8 @@ class LifecycleAction(ModuleRunner):
     vault_required = False
     #: The vault is always opened read-only.
     only_reads_vault = False
+    #: The task only adds notes that it can do without, so a vault that cannot be opened for writing is just read.
+    accepts_read_only_vault = False
     #: A missing vault is created. Only modules that start an archive do this, so that others notice a mistyped path.
     may_make_vault = False
     #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have created it.
@@ -445,7 +448,14 @@ class LifecycleAction(ModuleRunner):
             return None
         check_mode = self._is_check_mode
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
-        return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault and not make)
+        is_read_only = check_mode or self.only_reads_vault
+        allow_missing = self.accepts_missing_vault and not make
+        try:
+            return open_vault(options, is_read_only, make, allow_missing)
+        except VaultError:
+            if is_read_only or not self.accepts_read_only_vault or options.get("url"):  # a server refuses only writes
+                raise
+            return open_vault(options, True, make, allow_missing)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
         """Append the IDs that the task returns to a file on the controller, because Ansible may mask them in output.

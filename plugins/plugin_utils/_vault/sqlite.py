@@ -317,7 +317,7 @@ class SqliteVault(Vault):
     def _refuse_unless_writable(self) -> None:
         """Raise VaultReadOnly if the vault was opened read-only."""
         if not self._writable:
-            raise VaultReadOnly(f"the vault {self._path} was opened for reading only (check mode)")
+            raise VaultReadOnly(f"the vault {self._path} was opened for reading only")
 
     def _run(self, operation: Callable[[sqlite3.Connection], _Result], timeout: float | None = None) -> _Result:
         """Run a database operation and return its result, retrying from its start while the database is locked."""

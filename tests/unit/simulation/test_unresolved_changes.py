@@ -5,14 +5,17 @@
 """The status and the audit show a rollback or a revoked certificate until it is resolved, whatever has caused it."""
 
 import json
+import sqlite3
 from pathlib import Path
 
 import pytest
 from cryptography import x509
-from plays import story
 from simulation import drill
-from simulation.player import playbooks
+from simulation.player import modules, playbooks
 from simulation.player.runs import Run
+from simulation.player.templating import Variables
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite
 
 REVOKED = "KL049"
 ROLLED_BACK = "KL050"
@@ -44,8 +47,14 @@ def revoke(simulation, item, module="revoked_certificates", has_vault=True):
     )
     if has_vault:
         options["vault"] = {"path": str(world.vault_path)}
-    controller = story.Scene(world.directory).machine("controller")
-    assert controller.run(module, certificates=[Path(item["certificate"]).read_text()], **options)["changed"]
+    options["certificates"] = [Path(item["certificate"]).read_text()]
+    # The action plugin itself runs, because it decides whether the vault can be written.
+    variables = Variables({"inventory_hostname": "localhost", "playbook_dir": str(world.directory)})
+    result = modules.run(
+        modules.Call(world.build_site(), f"keyops.lifecycle.{module}", options, variables, {}, False, None)
+    )
+    assert result["changed"] and not result.get("failed"), result
+    return result
 
 
 def replace_key(simulation, item):
@@ -172,6 +181,17 @@ def test_a_plain_revocation_is_shown_and_resolved_without_the_cas_records(simula
     assert report(simulation) == (["revoked"], [REVOKED])
     assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
     assert report(simulation) == (["valid"], [])
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("module", ["revoked_certificates", "issuer_revocation"])
+def test_a_vault_that_cannot_be_opened_for_writing_does_not_stop_a_revocation(simulation, module, monkeypatch):
+    def refuse(_connection):
+        raise sqlite3.OperationalError("attempt to write a readonly database")
+
+    item = provision(simulation, "api").items["api"]
+    monkeypatch.setattr(sqlite, "_enable_wal", refuse)  # root ignores a file's mode
+    assert "may not show that 1 certificate(s) are revoked" in str(revoke(simulation, item, module))
 
 
 @pytest.mark.full
