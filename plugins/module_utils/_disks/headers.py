@@ -63,9 +63,18 @@ def resolve(device: str) -> str:
     return f"/dev/disk/by-{tag.lower()}/{name}"
 
 
-def quote(device: str) -> str:
-    """Return the path of a device for a command that a message suggests."""
-    return shlex.quote(resolve(device))
+def build_command(action: str, device: str, uuid: str, argument: str = "") -> str:
+    """Return a cryptsetup command for a message, which changes no volume other than the one with this UUID.
+
+    The device may show another volume by the time that the command is run. ``UUID=...`` cannot replace its name,
+    because that finds no image file or detached header.
+    """
+    path = shlex.quote(resolve(device))
+    command = f"cryptsetup {action} {path} {argument}".rstrip()
+    if resolve(device) == resolve(f"UUID={uuid}"):
+        return command
+    condition = f"cryptsetup luksUUID {READ_ONLY} {path} | grep -qixF {shlex.quote(uuid)}"
+    return f"if {condition}; then {command}; else echo wrong volume; fi"
 
 
 def inspect(device: str) -> Volume:
@@ -103,15 +112,16 @@ def _describe_problem(device: str, state: VolumeState, problem: str) -> Volume:
 
 def _read_volume(device: str, descriptor: int) -> Volume:
     magic = _read_uncached(descriptor, 0, len(_LUKS2_MAGIC))
+    reply = cryptsetup.run("luksUUID", READ_ONLY, resolve(device), accepted=(0, 1))
+    uuid = reply.stdout.strip().lower()
     if magic == _LUKS1_MAGIC:
         problem = (
             "it is a LUKS1 volume, and disk keys require LUKS2. If the boot loader does not need LUKS1, back up the "
-            f"header, close the volume, and run: cryptsetup convert --type luks2 {quote(device)}"
+            f"header, close the volume, and run: {build_command('convert --type luks2', device, uuid)}"
         )
         return _describe_problem(device, "luks1", problem)
 
-    uuid = cryptsetup.run("luksUUID", READ_ONLY, resolve(device), accepted=(0, 1))
-    if uuid.returncode:
+    if reply.returncode:
         remedy = offer(
             "Name the encrypted device, not the mapping or the file system in it; if its header is detached, name the "
             "header's file or device",
@@ -127,12 +137,13 @@ def _read_volume(device: str, descriptor: int) -> Volume:
     digests = [entry["digest"] for entry in metadata["digests"].values() if entry["segments"]]
     problem = ""
     if any(slot["type"] == "reencrypt" for slot in metadata["keyslots"].values()):
-        problem = f"its re-encryption is unfinished; complete it: cryptsetup reencrypt --resume-only {quote(device)}"
+        command = build_command("reencrypt --resume-only", device, uuid)
+        problem = f"its re-encryption is unfinished; complete it: {command}"
     return Volume(
         device=device,
         state="luks2",
         problem=problem,
-        uuid=uuid.stdout.strip().lower(),
+        uuid=uuid,
         digest=canonical.hash_bytes(" ".join(sorted(digests)).encode()),
         slots=_list_slots(metadata, descriptor),
         has_room=_has_room(metadata),

@@ -50,10 +50,8 @@ def require_room(volume: Volume) -> None:
     """Raise DiskError if a header cannot take another slot."""
     if not volume["has_room"]:
         remedy = offer("Remove a slot that you do not need, and run again", "repeat")
-        raise DiskError(
-            f"its table of keyslots is full, so nothing was changed. {remedy}: "
-            f"cryptsetup luksKillSlot {headers.quote(volume['device'])} NUMBER"
-        )
+        command = headers.build_command("luksKillSlot", volume["device"], volume["uuid"], "NUMBER")
+        raise DiskError(f"its table of keyslots is full, so nothing was changed. {remedy}: {command}")
 
 
 def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) -> None:
@@ -70,7 +68,7 @@ def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) 
         remedy = offer("Add a passphrase, and set it in keyops_disks", "set_credential", device=item["device"])
         raise DiskError(
             f"the configured credential is the old disk key itself, so nothing was changed. {remedy}: "
-            f"cryptsetup luksAddKey {headers.quote(item['device'])}"
+            f"{headers.build_command('luksAddKey', item['device'], volume['uuid'])}"
         )
     option = "key_file" if item["key_file"] else "passphrase"
     remedy = offer("Correct it in keyops_disks", "set_credential", device=item["device"])
@@ -120,10 +118,10 @@ def _require_recorded(volume: Volume, recorded: Slot) -> None:
     if present is None or present["salt"] != recorded["salt"]:
         raise explain_concurrent_change()
     if present["key_id"] != recorded["key_id"]:
+        command = headers.build_command("luksKillSlot", volume["device"], volume["uuid"], str(present["number"]))
         raise DiskError(
             f"the vault lists keyslot {present['number']} as a disk key, but no token in the header confirms that, so "
-            "nothing was changed. If it is none of your passphrases, remove it, and run again: cryptsetup "
-            f"luksKillSlot {headers.quote(volume['device'])} {present['number']}"
+            f"nothing was changed. If it is none of your passphrases, remove it, and run again: {command}"
         )
 
 

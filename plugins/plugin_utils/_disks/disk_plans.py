@@ -89,14 +89,15 @@ def require_credential(disk: Disk, consequence: str) -> None:
     disk.fail(message)
 
 
-def refuse_absent_keys(state: HostDisks, key_ids: Collection[str]) -> None:
-    """Fail each device at which the volume of a key that is named for rotation has given way to another."""
+def refuse_absent_keys(state: HostDisks, named: Collection[str], banned: Collection[str]) -> None:
+    """Fail each device at which the volume of a compromised key, or one named for rotation, has given way."""
     for disk in state.disks:
         for note in state.list_absent_notes(disk):
-            if note.key_id in key_ids:
+            if note.key_id in named or note.key_id in banned:
+                kind = "compromised disk key" if note.key_id in banned else "disk key"
                 remedy = offer(f"Attach the volume {note.uuid}", "attach_disk", device=note.device, uuid=note.uuid)
                 disk.fail(
-                    f"the disk key {note.key_id[:16]} was not replaced, because its volume is absent. {remedy}, and "
+                    f"the {kind} {note.key_id[:16]} was not replaced, because its volume is absent. {remedy}, and "
                     f"run again. {slot_notes.explain_retirement(note.uuid)}"
                 )
 
@@ -137,8 +138,8 @@ def _refuse_duplicates(disks: Sequence[Disk]) -> None:
     for disk in disks:
         uuid = disk.volume["uuid"]
         if uuid and counts[uuid] > 1 and disk.previous is None:
+            action = 'luksUUID --uuid "$(cat /proc/sys/kernel/random/uuid)"'
             disk.fail(
                 f"another item of keyops_disks has the same UUID, {uuid}. If both name one device, remove this item. "
-                "If this is a clone, give it its own UUID: cryptsetup luksUUID --uuid "
-                f'"$(cat /proc/sys/kernel/random/uuid)" {headers.quote(disk.item["device"])}'
+                f"If this is a clone, give it its own UUID: {headers.build_command(action, disk.item['device'], uuid)}"
             )

@@ -114,9 +114,13 @@ def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
         pending = f", although {disk.reason}" if disk.reason else ""
         yield f"not checked, because the device is absent{pending}. {slot_notes.explain_retirement(disk.previous.uuid)}"
     for note in state.list_absent_notes(disk):
-        yield f"the volume {note.uuid} is absent, and was not checked. {slot_notes.explain_retirement(note.uuid)}"
+        text = f"the volume {note.uuid} is absent, and was not checked"
+        if note.key_id in state.exposed_ids:
+            text += ", although its disk key was RELEASED OR COMPROMISED. Attach it, and run rotate"
+        yield f"{text}. {slot_notes.explain_retirement(note.uuid)}"
     if disk.volume["needs_repair"]:
-        yield f"one of the two copies of its header is damaged; run: cryptsetup repair {headers.quote(device)}"
+        command = headers.build_command("repair", device, disk.volume["uuid"])
+        yield f"one of the two copies of its header is damaged; run: {command}"
     for slot in state.list_unrecorded_slots(disk):
         yield _explain_unrecorded(disk.volume, slot, slot["key_id"] in state.exposed_ids)
 
@@ -130,5 +134,5 @@ def _explain_unrecorded(volume: Volume, slot: Slot, is_exposed: bool) -> str:
     if is_exposed:
         text += " That key was RELEASED OR COMPROMISED, and may still open this volume."
     remedy = offer("remove the keyslot", "remove_slot", device=device, uuid=volume["uuid"], slot=str(slot["number"]))
-    command = f"cryptsetup luksKillSlot {headers.quote(device)} {slot['number']}"
+    command = headers.build_command("luksKillSlot", device, volume["uuid"], str(slot["number"]))
     return f"{text} Unless you have put your own passphrase into it, {remedy}: {command}"

@@ -63,7 +63,8 @@ class HostDisks:
     Attributes:
         disks: Those that are not retired, or cannot be yet.
         retired: For each retired device, whether this task has retired it.
-        exposed_ids: The released or compromised keys of other volumes that have a slot on one of these.
+        exposed_ids: The released or compromised keys of other volumes that have a slot on one of these, or share its
+            device.
     """
 
     def __init__(self, items: Sequence[DiskItem], volumes: Sequence[Volume], notes: Sequence[SlotNote]) -> None:

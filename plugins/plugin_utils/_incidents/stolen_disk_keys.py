@@ -109,10 +109,11 @@ def evaluate(vault: Vault, survey: Survey, key_ids: Collection[str], searches: M
 def describe_exposure(survey: Survey, key_id: str) -> str:
     """Return what the thief of a disk key can do, and the remedy."""
     [key] = _list_stolen(survey, [key_id])
+    command = headers.build_command("reencrypt --key-slot YOURS", key.device, key.uuid)
     text = (
         "with the disk or a copy of its header, the thief has the volume key, which a new disk key does not revoke. "
-        f"Only re-encryption does (cryptsetup reencrypt --key-slot YOURS {headers.quote(key.device)}; see "
-        "docs/reference/compromise.md). Earlier images and snapshots stay exposed. If the host was compromised, "
+        f"Only re-encryption does (see docs/reference/compromise.md): {command}. "
+        "Earlier images and snapshots stay exposed. If the host was compromised, "
         "first change the volume's passphrases and key files (cryptsetup luksChangeKey)."
     )
     clones = set()
@@ -186,7 +187,7 @@ def _explain_removal(host: str, volume: Volume, number: int) -> str:
     device = volume["device"]
     text = escape_controls(f"Remove keyslot {number} of the volume {volume['uuid']} on {host}")
     remove = offer(text, "remove_slot", host=host, device=device, uuid=volume["uuid"], slot=str(number))
-    command = escape_controls(f"cryptsetup luksKillSlot {headers.quote(device)} {number}")
+    command = escape_controls(headers.build_command("luksKillSlot", device, volume["uuid"], str(number)))
     return f"{remove} with {command}, which asks for the passphrase of another slot, and run this again."
 
 

@@ -77,8 +77,7 @@ def run(task: _Task, volumes: object = None, rotation: Rotation | None = None) -
     _refuse_stale_vault(task, state, present)
     warnings += _enrol(task, state, [disk for disk in present if disk.reason and not disk.error])
     _remove_old_slots(task, state, present)
-    if rotation:
-        disk_plans.refuse_absent_keys(state, rotation.key_ids)
+    _refuse_absent_keys(task, state, rotation or Rotation())
     if not (rotation and rotation.is_partial):
         state.exposed_ids = _find_exposed(task, state, rotation)
         notes = state.list_undeclared_notes()
@@ -140,11 +139,20 @@ def _read_key_facts(task: _Task, disks: Sequence[Disk], rotation: Rotation | Non
     return KeyFacts(archives, banned, released), list(prediction["warnings"])
 
 
+def _refuse_absent_keys(task: _Task, state: HostDisks, rotation: Rotation) -> None:
+    """Fail the devices that show another volume than one whose key must be replaced now."""
+    key_ids = [note.key_id for disk in state.disks for note in state.list_absent_notes(disk)]
+    if key_ids:
+        banned = {*bans.find(task.vault, key_ids), *rotation.compromised}
+        disk_plans.refuse_absent_keys(state, rotation.key_ids, banned)
+
+
 def _find_exposed(task: _Task, state: HostDisks, rotation: Rotation | None) -> set[str]:
-    """Return the keys of unrecorded slots that are compromised or, for rotate, released."""
+    """Return the keys of unrecorded slots and absent volumes that are compromised or, for rotate, released."""
     marks: set[str] = set()
     for disk in state.disks:
         marks.update(slot["key_id"] for slot in state.list_unrecorded_slots(disk))
+        marks.update(note.key_id for note in state.list_absent_notes(disk))
     key_ids = [mark for mark in marks if re.fullmatch("[0-9a-f]{64}", mark)]
     if not key_ids:
         return set()

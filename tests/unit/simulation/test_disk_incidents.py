@@ -108,6 +108,20 @@ def test_a_disk_that_takes_turns_keeps_its_key_until_its_uuid_is_retired(disk_si
     assert "1 keys are left out" in request_destruction(disk_site, succeeds=True).screen
 
 
+def test_a_stolen_key_of_a_disk_that_has_given_way_to_another(disk_site):
+    first = disk_site.image.read_bytes()
+    uuid = luks_images.read_uuid(disk_site.image)
+    luks_images.create(disk_site.image)
+    disk_site.run("provision")
+    assert f"{uuid}; then cryptsetup reencrypt" in report_theft(disk_site, succeeds=False)
+    message = disk_site.run("rotate", succeeds=False).message
+    assert "compromised disk key" in message and f"Attach the volume {uuid}" in message and f"UUID={uuid}" in message
+
+    disk_site.image.write_bytes(first)
+    assert disk_site.run("rotate").changed
+    assert sorted(disk_site.read_states()) == ["not_checked", "protected"]
+
+
 def test_a_stolen_key_whose_slot_has_another_salt_is_left_to_the_operator(disk_site):
     luks_images.kill_slot(disk_site.image, 1)
     token = f'{{"type": "systemd-recovery", "keyslots": ["1"], "keyops-key-id": "{disk_site.key_id}"}}'

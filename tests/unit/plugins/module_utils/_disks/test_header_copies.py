@@ -4,6 +4,8 @@
 
 """Damage to either copy of a LUKS2 header is reported, and only ``cryptsetup repair`` changes it."""
 
+import subprocess
+
 import pytest
 from luks import luks_images
 
@@ -32,6 +34,23 @@ def test_damage_is_reported_until_it_is_repaired(image, offset):
 
     luks_images.cryptsetup("repair", image)
     assert headers.inspect(str(image)) == {**volume, "needs_repair": False}
+
+
+def test_a_suggested_command_changes_only_its_own_volume(image):
+    first = image.read_bytes()
+    command = headers.build_command("config --label=changed", str(image), luks_images.read_uuid(image))
+    luks_images.create(image)
+    second = image.read_bytes()
+    assert subprocess.check_output(["/bin/sh", "-c", command], text=True) == "wrong volume\n"
+    assert image.read_bytes() == second
+
+    image.write_bytes(first)
+    subprocess.run(["/bin/sh", "-c", command], check=True)
+    assert b"changed" in image.read_bytes()[:COPY_SIZE]
+
+
+def test_a_device_that_is_named_by_its_uuid_needs_no_comparison():
+    assert headers.build_command("repair", "UUID=AB-12", "ab-12") == "cryptsetup repair /dev/disk/by-uuid/ab-12"
 
 
 def test_an_outdated_copy_is_reported(image):
