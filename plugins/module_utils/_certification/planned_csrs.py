@@ -9,13 +9,15 @@ import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.signing import FileKeys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 
 
-def check_possession(item: csr.KeyItem, options: csr.PossessionOption, key: private_key.KeyItem) -> None:
+def check_possession(
+    item: csr.KeyItem, options: csr.PossessionOption, key: private_key.KeyItem, key_files: ProvingStore
+) -> None:
     """Raise an error if the key in ``options`` could not sign the CSR.
 
     A signing key on a token is not opened, because a wrong PIN would then be tried twice.
@@ -24,7 +26,7 @@ def check_possession(item: csr.KeyItem, options: csr.PossessionOption, key: priv
     csr_keys.check_possession(options, _predict_algorithm(key))
     if KeyLocation.parse(options["key"]).file is None:
         return
-    statement = csr_keys.load_statement(options, FileKeys())
+    statement = csr_keys.load_statement(options, key_files)
     if key["usage"]:
         statement.adapt_content(csr_profiles.build_desired_content(item, key["usage"], "", ""))
 

@@ -25,8 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
+#: Raises an error if the option ``possession`` of a CSR is invalid for the key that is to be generated.
+PossessionCheck = Callable[[csr.KeyItem, csr.PossessionOption, private_key.KeyItem], None]
 
-def find_held(checks: Sequence[NewKeyCheck], params: Options) -> list[HeldKey]:
+
+def find_held(checks: Sequence[NewKeyCheck], params: Options, check_possession: PossessionCheck) -> list[HeldKey]:
     """Return the keys that must not be generated yet. A lost key is not among them: private_key reports it."""
     held = [_build_row(check, ()) for check in checks if check["hold_replacement"]]
     keys = {item["key"]: item for item in params["generate"]}  # only some, if the controller has refused one
@@ -46,7 +49,8 @@ def find_held(checks: Sequence[NewKeyCheck], params: Options) -> list[HeldKey]:
         key = check["key"]
         if key in lost:
             continue
-        errors = conflicts.get(key, []) + _run_checks(_list_checks(check, keys.get(key), csrs.get(key), created))
+        key_checks = _list_checks(check, keys.get(key), csrs.get(key), created, check_possession)
+        errors = conflicts.get(key, []) + _run_checks(key_checks)
         if errors or (check["hold"] and key in missing):
             held.append(_build_row(check, errors))
     return held
@@ -91,7 +95,11 @@ def _find_shared_files(params: Options) -> dict[str, list[KeyopsError]]:
 
 
 def _list_checks(
-    check: NewKeyCheck, key: private_key.KeyItem | None, item: csr.KeyItem | None, created: set[str]
+    check: NewKeyCheck,
+    key: private_key.KeyItem | None,
+    item: csr.KeyItem | None,
+    created: set[str],
+    check_possession: PossessionCheck,
 ) -> Iterator[Callable[[], None]]:
     """Yield the checks that csr and key_certificate make later. Those modules refuse relative paths."""
     owner, group = (item["owner"], item["group"]) if item else (None, None)
@@ -100,10 +108,7 @@ def _list_checks(
     if os.path.isabs(check["certificate"]):
         yield partial(safe_files.check_target, os.path.normpath(check["certificate"]), created=created)
     if key and item and item["possession"]:
-        # Not at the top: most keys sign their own CSRs.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import planned_csrs
-
-        yield partial(planned_csrs.check_possession, item, item["possession"], key)
+        yield partial(check_possession, item, item["possession"], key)
 
 
 def _run_checks(checks: Iterator[Callable[[], None]]) -> list[KeyopsError]:

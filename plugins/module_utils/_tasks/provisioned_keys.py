@@ -16,8 +16,11 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem as CsrItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import PossessionOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RECEIPT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     BATCH,
     BatchReply,
@@ -59,7 +62,7 @@ def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
     """Run the batch of steps that the controller has sent, until one fails, and return their replies."""
     request = task.read_relay(BATCH)
     batch_reply = BatchReply(replies=[], volumes=inspect_disks(task.params["disks"]))
-    held = new_keys.find_held(request.get("new_keys", []), task.params)
+    held = new_keys.find_held(request.get("new_keys", []), task.params, _check_possession)
     if held:
         batch_reply["held"] = held
         return FlowResult(False, [], relay=batch_reply)
@@ -80,6 +83,14 @@ def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
         if reply["changed"] and not step["predict"]:
             changed = True
     return FlowResult(changed, [], relay=batch_reply)
+
+
+def _check_possession(item: CsrItem, options: PossessionOption, key: KeyItem) -> None:
+    # Not at the top: most keys sign their own CSRs.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import planned_csrs
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.signing import FileKeys
+
+    planned_csrs.check_possession(item, options, key, FileKeys())
 
 
 def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | None]) -> dict[str, str]:
