@@ -62,7 +62,7 @@ def check_status_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
         for item in host.list_present_items().values():
             state = states.get(locations.get_name(item["key"]))
             chain = _read_chain(step, item)
-            if chain and chain[0].serial_number in newly_revoked:
+            if chain and chain[0].serial_number in newly_revoked and not _is_forgotten(step, host, item, rows):
                 require(state not in ("valid", "due"), "3: revocation hidden", f"{item['key']} is {state}")
                 yield "3: the status shows a revoked certificate"
             is_unchanged = step.before.files.get(item.get("certificate")) == step.after.files.get(
@@ -71,6 +71,14 @@ def check_status_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
             if is_unchanged and re.search(rf"{re.escape(item['key'])}: [^/]*{_RESTORED}", step.outcome.message):
                 require(state not in ("valid", "due"), "3: rollback hidden", f"{item['key']} is {state}")
                 yield "3: the status shows a rollback"
+
+
+def _is_forgotten(step: Transition, host: Host, item: dict, rows: list[dict]) -> bool:
+    """Return whether a restored backup knows only an earlier key of an item, as no run has shown it the present one."""
+    key_id = step.after.find_key(item["key"]).key_id
+    if not step.ledger.was_vault_restored or (host.directory, key_id) in step.ledger.told.users:
+        return False
+    return not any(row["host"] == host.name and row["key_id"] == key_id for row in rows)
 
 
 def check_audit_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
