@@ -45,6 +45,7 @@ class Obstacle:
         users: The other hosts that have the key, sorted.
         unlisted: Those of them that the inventory lacks.
         stale: Why the vault cannot name the users, which are then empty.
+        can_split: Whether ``split_shared`` would let this host replace the key alone.
     """
 
     location: str
@@ -52,6 +53,7 @@ class Obstacle:
     users: tuple[str, ...] = ()
     unlisted: tuple[str, ...] = ()
     stale: KeyopsError | None = None
+    can_split: bool = False
 
     def without(self, hosts: Collection[str]) -> Obstacle | None:
         """Return what remains of the obstacle if these hosts do not count, or None."""
@@ -63,12 +65,12 @@ class Obstacle:
         """Return the error for a task that would replace the key. ``detail`` follows the names of its users."""
         if self.stale:
             return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
+        share = offer("If these hosts use one HSM, give all their items the same shared_hsm", "investigate")
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. If these hosts use one "
-            "HSM, give all their items the same shared_hsm, and replace the key with the playbook rotate. Otherwise "
-            "declare a new key with another label on each host, set state: absent for this one wherever it is no "
-            "longer needed, and run provision"
-            f"{self._offer_retirement()}"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. {share}, and replace the "
+            "key with the playbook rotate. Otherwise declare a new key with another label on each host, set state: "
+            "absent for this one wherever it is no longer needed, and run provision"
+            f"{self._offer_split()}{self._offer_retirement()}"
         )
 
     def explain_leaving(self) -> str:
@@ -88,6 +90,13 @@ class Obstacle:
 
     def _name_key(self) -> str:
         return f"{escape_controls(self.location)}: the key {self.key_id[:16]}..."
+
+    def _offer_split(self) -> str:
+        if not self.can_split:
+            return ""
+        text = f"set split_shared to true for {escape_controls(self.location)} to give it its own key"
+        remedy = offer(text, "set_option", key=self.location, option="split_shared", value="true")
+        return f". Only if this host has a separate token, you can instead {remedy}"
 
     def _offer_retirement(self) -> str:
         if not self.unlisted:

@@ -11,6 +11,7 @@ Two kinds of users do not: the hosts that replace the key together with this one
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
@@ -47,4 +48,6 @@ def narrow(obstacle: Obstacle, item: KeyItem, row: InspectionRow, sharers: Colle
     """Return what remains of the obstacle to a key's switch if the ``sharers`` take part in it, or None."""
     # With destroy_unarchived, a key that is declared to decrypt but only signs would be destroyed.
     keeps_old_key = row["usage"] in NONSIGNING and bool(row["archived"] or not item["destroy_unarchived"])
-    return obstacle.without(obstacle.users if item["split_shared"] and keeps_old_key else sharers)
+    if item["split_shared"] and keeps_old_key:
+        return obstacle.without(obstacle.users)
+    return replace(obstacle, can_split=keeps_old_key and not item["shared_hsm"]).without(sharers)

@@ -258,6 +258,7 @@ def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
         first.keys, key_ids=[key_id], key_owner="owner", recovery_groups=first.firm.groups()
     )
     assert result["error_class"] == "RotationRefused" and "another label" in result["msg"]
+    assert ("split_shared" in result["msg"]) == (options.get("usage") == "key_agreement")
     assert first.token.objects() == before
 
     for site in (first, second):
