@@ -21,11 +21,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+import contextlib
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    BannedRefused,
+    FormatError,
+    PolicyRefused,
+    SigningRegisterRefused,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
@@ -117,7 +123,8 @@ def run(
             if accepted.get(item["key"]):
                 hsm_sharers.join(task, item)
     if task.vault is not None:
-        _check_signing_keys(task, reply)  # 4
+        with _keep_on_refusal(result):
+            _check_signing_keys(task, reply)  # 4
     if writes_vault:
         _write_event(task, reply.results, expected)  # 5
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
@@ -126,7 +133,8 @@ def run(
         warnings += observed_keys.forget(task.vault, task.host, removed, declared)
         result = add_warnings(result, warnings)
     if task.vault is not None:
-        warnings = _check_bans_and_replacements(task, reply)  # 6
+        with _keep_on_refusal(result):
+            warnings = _check_bans_and_replacements(task, reply)  # 6
         result = add_warnings(result, warnings)
 
     if conflicts:
@@ -139,6 +147,15 @@ def run(
     with task.log.refusals_recorded("provision", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result, ca_locations)
     return result
+
+
+@contextlib.contextmanager
+def _keep_on_refusal(result: TaskResult) -> Iterator[None]:
+    """Fail with the result of the host's work if a key is refused afterwards: no later run repeats its warnings."""
+    try:
+        yield
+    except (BannedRefused, SigningRegisterRefused) as error:
+        raise HostFailed({**result, "failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
 
 
 def _find_conflicts(
@@ -175,7 +192,7 @@ def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: 
     Return a warning for each key that is in use again although a rotation has replaced it.
 
     Raises:
-        HostFailed: A key is listed as compromised.
+        BannedRefused: A key is listed as compromised.
     """
     key_ids = {}
     for row in reply.results:
@@ -189,11 +206,10 @@ def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: 
 
     try:
         bans.require_not_banned(task.vault, key_ids)
-    except BannedRefused as error:
+    except BannedRefused:
         banned = bans.find(task.vault, key_ids.values())
         with task.log.refusals_recorded("provision", sorted(banned)):
-            failure = {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
-            raise HostFailed(failure) from error
+            raise
     return key_notes.warn_of_reappeared_keys(task.vault, task.host, key_ids)
 
 
