@@ -66,10 +66,11 @@ class Obstacle:
         if self.stale:
             return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
         share = offer("If these hosts use one HSM, give all their items the same shared_hsm", "investigate")
+        release = offer("run provision on any host that already has state: absent for it", "run", playbook="provision")
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. {share}, and replace the "
-            "key with the playbook rotate. Otherwise declare a new key with another label on each host, set state: "
-            "absent for this one wherever it is no longer needed, and run provision"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. First {release}. "
+            f"{share}, and replace the key with the playbook rotate. Otherwise declare a new key with another label on "
+            "each host, set state: absent for this one wherever it is no longer needed, and run provision"
             f"{self._offer_split()}{self._offer_retirement()}"
         )
 

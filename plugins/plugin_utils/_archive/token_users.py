@@ -171,6 +171,19 @@ def select_ever_used(vault: Vault, host: str, key_ids: Iterable[str]) -> set[str
     return {key_id for key_id, hosts in _read_users(vault, key_ids).items() if host in hosts}
 
 
+def select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
+    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
+    identities = {KeyLocation.parse(key).identity for key in keys}
+    if not identities:
+        return []
+    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
+    return [
+        successor.text
+        for successor in successors
+        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
+    ]
+
+
 def can_be_shared(location: str) -> bool:
     """Return whether other hosts may use the very key at a location, as on a token."""
     return KeyLocation.parse(location).capabilities.can_be_shared_by_hosts

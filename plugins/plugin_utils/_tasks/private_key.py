@@ -128,6 +128,8 @@ def run(
     if writes_vault:
         _write_event(task, reply.results, expected)  # 5
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
+        given_up = [item["key"] for item in task.params["keys"] if item["shared_hsm"] and held.get(item["key"]) == ""]
+        freed.update(dict.fromkeys(token_users.select_successors(given_up, expected.on_host), ""))
         warnings = lost_keys.record_locations(task.vault, task.host, freed, expected)
         removed = [row["key"] for row in reply.results if row["state"] == "absent"]
         warnings += observed_keys.forget(task.vault, task.host, removed, declared)

@@ -524,3 +524,19 @@ def test_host_with_the_id_of_a_replaced_key_is_told_to_remove_it(simulation):
 
     item["key"] = uri
     cluster.run("provision")
+
+
+@pytest.mark.system
+def test_host_that_leaves_during_a_rotation_gives_up_the_successor_too(simulation):
+    cluster, key_id = start(simulation, TOKEN_DECRYPTION_KEY)
+    assert cluster.play("rotate", fault=Fault("token_kill", 8), keyops_rotate_key_ids=[key_id]).was_killed
+    cluster.hosts[0].items[cluster.name]["state"] = "absent"
+    cluster.run("rotate")
+    new_id = cluster.read_keys()[cluster.name]
+
+    refused = cluster.play("rotate", keyops_rotate_key_ids=[new_id])
+    assert "provision" in [remedy.get("playbook") for remedy in refused.remedies], refused.message
+    cluster.run("provision")
+    cluster.run("rotate", keyops_rotate_key_ids=[new_id])
+
+    assert cluster.read_keys()[cluster.name] not in (key_id, new_id)
