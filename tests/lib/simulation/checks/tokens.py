@@ -103,10 +103,18 @@ def check_label_stays_in_use(step: Transition) -> Iterator[str]:
     if step.run.playbook in ("retire_host", "compromise"):
         return
     for host, name, item in list_token_items(step.world.hosts):
+        if host.is_out_of_service and _is_given_up_by_all_in_service(step, host, name):
+            continue
         if item.get("state") != "absent" and list_keys_in_use(step.before, host, name):
             require(list_keys_in_use(step.after, host, name), "token: key is gone", f"{name} on {host.name}")
             if step.outcome.was_killed:
                 yield "token: a label has a key after a kill"
+
+
+def _is_given_up_by_all_in_service(step: Transition, host: Host, name: str) -> bool:
+    """Return whether a key on the host's token is declared by hosts in service, and by all of them as absent."""
+    in_service = [other for other in step.world.hosts if other.token is host.token and not other.is_out_of_service]
+    return {other.items[name].get("state") for other in in_service if name in other.items} == {"absent"}
 
 
 def check_success_means_in_order(step: Transition) -> Iterator[str]:
