@@ -103,7 +103,7 @@ def check_label_stays_in_use(step: Transition) -> Iterator[str]:
     if step.run.playbook in ("retire_host", "compromise"):
         return
     for host, name, item in list_token_items(step.world.hosts):
-        if host.is_out_of_service and _is_given_up_by_all_in_service(step, host, name):
+        if _is_given_up_by_all_users(step, host, name):
             continue
         if item.get("state") != "absent" and list_keys_in_use(step.before, host, name):
             require(list_keys_in_use(step.after, host, name), "token: key is gone", f"{name} on {host.name}")
@@ -111,10 +111,18 @@ def check_label_stays_in_use(step: Transition) -> Iterator[str]:
                 yield "token: a label has a key after a kill"
 
 
-def _is_given_up_by_all_in_service(step: Transition, host: Host, name: str) -> bool:
-    """Return whether a key on the host's token is declared by hosts in service, and by all of them as absent."""
-    in_service = [other for other in step.world.hosts if other.token is host.token and not other.is_out_of_service]
-    return {other.items[name].get("state") for other in in_service if name in other.items} == {"absent"}
+def _is_given_up_by_all_users(step: Transition, host: Host, name: str) -> bool:
+    """Return whether the host's key has other users, who all declare it as absent, and the host is none.
+
+    A retired host is no user, nor is a compromised one until it has been rebuilt and provisioned.
+    """
+    told = step.ledger.told
+    states = set()
+    for other in step.world.hosts:
+        is_unprovisioned = other.name in told.host_thefts and (other.name, name) not in told.token_keys
+        if other.token is host.token and name in other.items and not (other.is_out_of_service or is_unprovisioned):
+            states.add(other.items[name].get("state"))
+    return states == {"absent"}
 
 
 def check_success_means_in_order(step: Transition) -> Iterator[str]:

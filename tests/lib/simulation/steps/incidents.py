@@ -44,6 +44,8 @@ def break_into_host(simulation: Simulation, choices: Choices) -> None:
     told = simulation.ledger.told
     on_host = {copy.key.key_id for copy in simulation.state.copies if copy.host is host}
     told.host_thefts[host.name] = [key_id for key_id in on_host if told.first_users.get(key_id) == host.name]
+    for name in host.items:
+        told.token_keys.pop((host.name, name), None)
     host.is_out_of_service = True
     variables = {"keyops_compromised_host": host.name, "keyops_reason": f"break-in at {simulation.world.clock.now()}"}
     _begin(simulation, host.name, Run("compromise", variables), manner)
