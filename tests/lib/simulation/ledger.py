@@ -85,8 +85,7 @@ class Told:
         host_thefts: By the name of each host that was reported as compromised, the IDs of its keys in ``first_users``.
         stolen: The IDs of the keys for which ``compromise`` has succeeded.
         signing: The IDs of the keys that were provisioned for TLS, or refused by the archive because they sign.
-        owners: By key ID, the ``key_owner`` of its item, or None, during the last successful ``provision``,
-            unless the host was compromised since.
+        owners: By key ID, the ``key_owner`` of its item, or None, during the last successful ``provision``.
         departed: The owners whose departure has succeeded.
         with_owners: The IDs of the keys that people use on their own devices: delivered and imported ones.
         token_keys: By host name and label, the ID of the key on a token during the last successful ``provision``,
