@@ -532,7 +532,13 @@ class _AgendaBuilder:
             if key_id not in undecidable:
                 valid[key_id] = revisions
                 in_use[key_id] = self._in_use[key_id]
-        return retirement.find_shares_to_destroy(self._vault, valid, in_use)
+
+        # A replaced disk key keeps a group that has lost its quorum. Its former agents cannot confirm their shares.
+        departed: set[RecordedAgent] = set()
+        for key_id in self._find_replaced_disk_keys().intersection(in_use):
+            recorded = records.list_agents(in_use[key_id])
+            departed.update(agent for agent in recorded if not self._survey.roster.find(agent))
+        return retirement.find_shares_to_destroy(self._vault, valid, in_use, departed)
 
     def _add_destruction_votes(self, old_shares: ShareRetirement, decision_id: str) -> None:
         """Note whether the recovery agents have voted to destroy old secret shares; add task letters for missing votes.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
@@ -57,7 +58,9 @@ class ShareRetirement:
     decision_id: str | None
 
 
-def find_shares_to_destroy(vault: Vault, valid: ValidRevisions, in_use: ValidRevisions) -> ShareRetirement | None:
+def find_shares_to_destroy(
+    vault: Vault, valid: ValidRevisions, in_use: ValidRevisions, departed: Set[RecordedAgent] = frozenset()
+) -> ShareRetirement | None:
     """Return the next set of secret shares that are no longer needed and can be destroyed, or None if there is none.
 
     Shares that a change of recovery agents has replaced come first. Then come the copies of shares that lack the
@@ -66,9 +69,10 @@ def find_shares_to_destroy(vault: Vault, valid: ValidRevisions, in_use: ValidRev
     Args:
         valid: The valid revisions of each key's archive record.
         in_use: Those of them that no later revision supersedes.
+        departed: The entries in those revisions whose agents have left, and will get no successor.
     """
     for purpose in REASONS:
-        shares = DecisionShares(vault, purpose)
+        shares = DecisionShares(vault, purpose, departed)
         named_digests = {}
         for key_id, digests in shares.find(valid, in_use).items():
             if digests:

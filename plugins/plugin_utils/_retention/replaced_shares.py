@@ -190,12 +190,13 @@ class DecisionShares:
     Each agent's machine decrypts that agent's named shares before it approves. old_shares.py carries out the decision.
     """
 
-    def __init__(self, vault: Vault, purpose: str = "protect") -> None:
+    def __init__(self, vault: Vault, purpose: str = "protect", departed: Set[RecordedAgent] = frozenset()) -> None:
         """Prepare to select the old key shares for a decision to destroy them.
 
         The purpose ``protect`` selects shares that lack post-quantum encryption, and ``retire`` selects the replaced
-        shares of former agents.
+        shares of former agents. The ``departed`` agents will never confirm their shares, which so replace no others.
         """
+        self._departed = departed
         self._vault = vault
         self._is_retiring = purpose == "retire"
         self._replaced = ReplacedShares(vault)
@@ -234,6 +235,7 @@ class DecisionShares:
         successors: set[RecordedAgent] = set()
         for successor_sets in replaced.values():
             successors |= collect_successors(successor_sets)
+        successors.difference_update(self._departed)
         holders = find_successors_with_shares(self._vault, successors, allow_unlayered=self._is_retiring)
 
         digests = {}
@@ -267,6 +269,7 @@ class DecisionShares:
         if not self._is_retiring:
             for share_paths in paths_by_key.values():
                 candidates.update(share_paths)
+        candidates.difference_update(get_share_path(agent) for agent in self._departed)
 
         duplicates = stored_shares.find_stored_in_both_forms(self._vault, candidates)
         if duplicates:
