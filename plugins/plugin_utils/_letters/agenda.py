@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
@@ -193,8 +193,8 @@ class _AgendaBuilder:
         A change is pending where archive records have other agents, or another threshold, than the inventory.
         """
         changeable = self._select_changeable_revisions()
-        replaced_ids = self._find_replaced_disk_keys()
-        differences = change_plan.find_outdated_groups(self._groups, changeable, replaced_ids)
+        unused_ids = self._find_unused_disk_keys()
+        differences = change_plan.find_outdated_groups(self._groups, changeable, unused_ids)
         self._mark_kem_groups(differences)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
@@ -203,7 +203,7 @@ class _AgendaBuilder:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
         if not changes:
-            self.agenda.notes += self._describe_replaced_disk_keys(replaced_ids)
+            self.agenda.notes += self._describe_unused_disk_keys(unused_ids)
 
         for change in self._select_allowed(changes, changeable, find_policy):
             self.agenda.plan.append(change.describe())
@@ -240,19 +240,21 @@ class _AgendaBuilder:
         self.agenda.problems += [verdict.explain_refusal(name) for name in verdict.refusals]
         return [change for change in changes if change.difference.group.name not in verdict.refusals]
 
-    def _find_replaced_disk_keys(self) -> set[str]:
-        """Return the IDs of the recoverable disk keys whose volume has a newer one.
+    def _find_unused_disk_keys(self) -> set[str]:
+        """Return the IDs of the recoverable disk keys whose volume has a newer one, or whose host is out of service.
 
         If one of their groups loses its quorum, they can be neither archived again nor written off, and need not be.
         """
         key_ids: set[str] = set()
-        for notes in self._survey.slot_notes.values():
-            current_ids = {note.key_id for note in slot_notes.find_current(notes).values()}
+        states = host_states.read_all(self._vault, self._survey.slot_notes)
+        for host, notes in self._survey.slot_notes.items():
+            current = {} if states[host].is_out_of_service else slot_notes.find_current(notes)
+            current_ids = {note.key_id for note in current.values()}
             key_ids.update(note.key_id for note in notes if note.key_id not in current_ids)
         archived_ids = key_ids.intersection(self._survey.keys)
         return {key_id for key_id in archived_ids if self._survey.keys[key_id].is_recoverable}
 
-    def _describe_replaced_disk_keys(self, key_ids: Iterable[str]) -> list[str]:
+    def _describe_unused_disk_keys(self, key_ids: Iterable[str]) -> list[str]:
         """Return a list with one message if former agents can decrypt any of these keys, or else an empty list."""
         former_names: set[str] = set()
         for key_id in key_ids:
@@ -261,7 +263,7 @@ class _AgendaBuilder:
             return []
 
         names = ", ".join(sorted(former_names))
-        return [f"{names} still form a quorum for replaced disk keys, which open old copies of a volume's header."]
+        return [f"{names} still form a quorum for unused disk keys, which open withdrawn volumes or old headers."]
 
     def _mark_kem_groups(self, differences: Sequence[change_plan.OutdatedGroup]) -> None:
         """Mark the groups with shares of an ML-KEM key. Written-off keys count: agents on a server process them too."""
