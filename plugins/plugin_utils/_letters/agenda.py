@@ -537,7 +537,7 @@ class _AgendaBuilder:
 
         # A replaced disk key keeps a group that has lost its quorum. Its former agents cannot confirm their shares.
         departed: set[RecordedAgent] = set()
-        for key_id in self._find_replaced_disk_keys().intersection(in_use):
+        for key_id in self._find_unused_disk_keys().intersection(in_use):
             recorded = records.list_agents(in_use[key_id])
             departed.update(agent for agent in recorded if not self._survey.roster.find(agent))
         return retirement.find_shares_to_destroy(self._vault, valid, in_use, departed)
