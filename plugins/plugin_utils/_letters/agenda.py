@@ -535,7 +535,7 @@ class _AgendaBuilder:
                 valid[key_id] = revisions
                 in_use[key_id] = self._in_use[key_id]
 
-        # A replaced disk key keeps a group that has lost its quorum. Its former agents cannot confirm their shares.
+        # An unused disk key keeps a group that has lost its quorum. Its former agents cannot confirm their shares.
         departed: set[RecordedAgent] = set()
         for key_id in self._find_unused_disk_keys().intersection(in_use):
             recorded = records.list_agents(in_use[key_id])
