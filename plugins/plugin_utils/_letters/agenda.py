@@ -201,6 +201,9 @@ class _AgendaBuilder:
         self.agenda.problems += blocked_problems + unlisted_problems
         if blocked_problems:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
+            blocked = [group for group in differences if all(change.difference is not group for change in changes)]
+            blocked_ids = {key_id for group in blocked for key_id, _number, _name in group.group_refs}
+            self.agenda.problems += self._describe_absent_volumes(blocked_ids - unused_ids)
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
         if not changes:
             self.agenda.notes += self._describe_unused_disk_keys(unused_ids)
@@ -241,18 +244,31 @@ class _AgendaBuilder:
         return [change for change in changes if change.difference.group.name not in verdict.refusals]
 
     def _find_unused_disk_keys(self) -> set[str]:
-        """Return the IDs of the recoverable disk keys whose volume has a newer one, or whose host is out of service.
+        """Return the IDs of the recoverable disk keys, except the current one of each volume on a host in service.
 
         If one of their groups loses its quorum, they can be neither archived again nor written off, and need not be.
         """
-        key_ids: set[str] = set()
+        current_ids: set[str] = set()
         states = host_states.read_all(self._vault, self._survey.slot_notes)
         for host, notes in self._survey.slot_notes.items():
-            current = {} if states[host].is_out_of_service else slot_notes.find_current(notes)
-            current_ids = {note.key_id for note in current.values()}
-            key_ids.update(note.key_id for note in notes if note.key_id not in current_ids)
-        archived_ids = key_ids.intersection(self._survey.keys)
-        return {key_id for key_id in archived_ids if self._survey.keys[key_id].is_recoverable}
+            if not states[host].is_out_of_service:
+                current_ids.update(note.key_id for note in slot_notes.find_current(notes).values())
+        keys = self._survey.keys
+        return {key_id for key_id in keys if keys[key_id].key.disk_record and keys[key_id].is_recoverable} - current_ids
+
+    def _describe_absent_volumes(self, key_ids: set[str]) -> list[str]:
+        """Return a message for each volume that needs a new disk key in place of one of these, but was absent."""
+        problems = []
+        for host, notes in self._survey.slot_notes.items():
+            for note in slot_notes.find_current(notes).values():
+                if note.key_id in key_ids and not note.is_checked and self._survey.keys[note.key_id].is_recoverable:
+                    attach = offer("Attach it", "attach_disk", host=host, device=note.device, uuid=note.uuid)
+                    archive = offer("run the playbook archive", "run", playbook="archive")
+                    problems.append(
+                        f"{host}: the volume {note.uuid} needs a new disk key, but was absent or unreadable. "
+                        f"{attach}, and {archive}. {slot_notes.explain_retirement(note.uuid)}."
+                    )
+        return problems
 
     def _describe_unused_disk_keys(self, key_ids: Iterable[str]) -> list[str]:
         """Return a list with one message if former agents can decrypt any of these keys, or else an empty list."""
