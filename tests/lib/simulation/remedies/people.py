@@ -122,12 +122,14 @@ def declare_copy(simulation: Simulation, key: Key | None) -> None:
 
 
 def _declare(simulation: Simulation, copy: Copy) -> None:
-    if _has_item(simulation, copy):
-        return
     if locations.is_on_token(copy.path):
         name = locations.read_label(copy.path).partition(".")[0]
-        if name not in copy.host.items:
+        if name in copy.host.items:
+            copy.host.items[name].pop("state", None)  # an absent item leaves old keys, and those of other users
+        elif not _has_item(simulation, copy):
             copy.host.add_item(name)
+        return
+    if _has_item(simulation, copy):
         return
     name, _dot, suffixes = Path(copy.path).name.partition(".")
     if name not in copy.host.items and suffixes.startswith("key"):
