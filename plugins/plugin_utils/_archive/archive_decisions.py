@@ -263,9 +263,8 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
         refusal: ErrorRow = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
-        return ArchiveDecision(
-            desired.index, row, "refused", _build_not_wrappable_refusal(row["stays_inside"], archives, spec)
-        )
+        not_wrappable = _build_not_wrappable_refusal(row["key"], row["stays_inside"], archives, spec)
+        return ArchiveDecision(desired.index, row, "refused", not_wrappable)
     if is_kem(desired.facts["algorithm"]):  # 6
         layer_refusal = layered_archives.find_refusal(spec.groups, spec.layered_ids)
         if layer_refusal:
@@ -370,15 +369,22 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
 
     if refusal["class"] == _errors.NotWrappable.__name__:
-        advice = ". The vault already holds an archive of this key, and this host has no receipt for it"
+        owner = vault_facts.list_valid(decision.key_id)[-1].key_owner
+        text = f"recover the key {decision.key_id[:16]} to a new directory on this host, and delete that copy"
+        verify = offer(text, "verify_archive", key_id=decision.key_id, keyops_key_owner=owner)
+        advice = (
+            ". The vault already holds an archive of this key, and this host has no receipt for it. "
+            f"To get one, {verify}"
+        )
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
     return decision
 
 
-def _build_not_wrappable_refusal(reason: str, archives: Sequence[Record], spec: ArchiveSpec) -> ErrorRow:
+def _build_not_wrappable_refusal(key: str, reason: str, archives: Sequence[Record], spec: ArchiveSpec) -> ErrorRow:
     """Return the error for a key that was archived before and must be again, but that its token no longer wraps.
 
     Args:
+        key: The key's location.
         reason: Why the token does not wrap the key.
         archives: The key's records in this vault, oldest first. Without any, it was archived in another vault.
     """
@@ -386,10 +392,11 @@ def _build_not_wrappable_refusal(reason: str, archives: Sequence[Record], spec: 
         return {"class": _errors.NotWrappable.__name__, "message": reason}
 
     latest = archives[-1]
-    recover = (
+    text = (
         "remove it with state: absent, which is refused if this is its only usable copy, and recover it again with "
-        "extractable: true; or generate a new key."
+        f"extractable: true (key {latest.key_id[:16]})"
     )
+    recover = offer(text, "recover_extractable", key=key, key_id=latest.key_id) + "; or generate a new key."
     new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
     if new_groups:
         remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
