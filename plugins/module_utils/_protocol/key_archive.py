@@ -66,7 +66,13 @@ class Row(TypedDict):
     sealed_key: str | None
 
 
-class FactsRequest(TypedDict):
+class _Reservations(TypedDict, total=False):
+    """The declared locations whose archived keys may not move, even if the step is not for these locations."""
+
+    reserved: dict[str, str]  # with the ID of the key that the vault expects there, or empty
+
+
+class FactsRequest(_Reservations):
     """The key references at which the vault expects an archived key."""
 
     belongs: list[str]

@@ -14,6 +14,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -26,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keys_t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import open_stores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
+    OptionError,
     SigningAttributeRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -33,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.sealing import open_store
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
@@ -90,6 +93,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
             key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
             found = rotated_keys.find_predecessors(items, stores, key_ids)
+    _refuse_copies(state_dir, examined, request.get("reserved", {}))
     if not task.check_mode:
         _relocate_receipts(state_dir, examined)
 
@@ -116,6 +120,25 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         entries = relay["predecessors"] if row["key"] in further[index].replaced else relay["identities"]
         entries.append(protocol.Predecessor(index=index, certificate=None, row=row))
     return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
+
+
+def _refuse_copies(state_dir: str, examined: list[ExaminedKey], reserved: Mapping[str, str]) -> None:
+    """Raise OptionError for a key that belongs at another declared location, at which this step has found no key.
+
+    A key is expected at only one location of a host. If it moved to the copy, its loss at the other would be forgotten.
+    """
+    found = {key.item["key"]: key.evidence.facts for key in examined if key.evidence}
+    unseen = [location for location in reserved if location not in found]
+    by_receipts = _receipts.read_expected_keys(state_dir, unseen, found)
+    homes = {key_id: location for location, key_id in by_receipts.items()}
+    homes.update({reserved[location]: location for location in unseen})
+    for location, facts in found.items():
+        if facts.key_id in homes and not is_only_a_copy(facts.container):
+            remedy = offer("name it once", "remove_item", key=location)
+            raise OptionError(
+                f"keys: {location} has the same key that was archived from {homes[facts.key_id]}, which is also "
+                f"declared; {remedy}"
+            )
 
 
 def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:

@@ -52,6 +52,7 @@ class ControllerTask(Generic[OptionsT_co]):
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
         expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
         other_locations: If a task runs a module for only some of its keys, the locations of its other keys on tokens.
+        reserved_locations: The declared locations, also of other keys, from which no archived key may move to a copy.
         ca_obstacles: By the path of its certificate, why a CA that the inventory declares does not exist yet.
     """
 
@@ -77,6 +78,7 @@ class ControllerTask(Generic[OptionsT_co]):
     lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
     other_locations: Sequence[str] = ()
+    reserved_locations: Sequence[str] = ()
     ca_obstacles: Mapping[str, str] = field(default_factory=dict)
 
     def call(

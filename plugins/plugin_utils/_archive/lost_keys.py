@@ -15,6 +15,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
@@ -190,6 +191,26 @@ def find_expected_keys(
         if key in noted_at:
             key_ids[key] = expected[noted_at[key]]
     return ExpectedKeys(expected, key_ids, noted_at)
+
+
+def list_reserved(key_ids: Mapping[str, str | None]) -> list[str]:
+    """Return the declared locations whose key is missing, unknown or declared twice, given the IDs of the keys found.
+
+    The key that was archived from such a location has not moved, even if another location has it.
+    """
+    counts = Counter(key_ids.values())
+    return [location for location, key_id in key_ids.items() if not key_id or counts[key_id] > 1]
+
+
+def find_reserved(
+    vault: Vault | None, host: str, locations: Iterable[str], expected: Mapping[str, str] | None
+) -> dict[str, str]:
+    """Return, for each location, the ID of the key that the vault expects there, or an empty string."""
+    unique = list(dict.fromkeys(locations))
+    if vault is None or not unique:
+        return dict.fromkeys(unique, "")
+    key_ids = find_expected_keys(vault, host, unique, expected).in_task
+    return {location: key_ids.get(location, "") for location in unique}
 
 
 def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> list[str]:

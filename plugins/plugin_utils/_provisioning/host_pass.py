@@ -78,13 +78,13 @@ class HostPass:
         installed: By key reference, the certificates that key_certificate has installed or kept.
     """
 
-    def __init__(self, send: SendStep, items: ItemsByModule, expected_locations: list[str]) -> None:
+    def __init__(self, send: SendStep, items: ItemsByModule, facts_request: key_archive.FactsRequest) -> None:
         """Start batching the calls that several modules make to one managed host during one task.
 
         Args:
             send: Runs one call on the host.
             items: By module name, its option ``keys``.
-            expected_locations: The paths or PKCS#11 URIs at which the archive expects the host to have a key.
+            facts_request: Where the archive expects the host to have keys, for the inspections of key_archive.
         """
         self.items = dict(items)
         self.locations: list[str] = [item["key"] for item in items["private_key"]]
@@ -93,7 +93,7 @@ class HostPass:
         self.certificates: dict[str, str] = {}
         self.installed: dict[str, str] = {}
         self._send = send
-        self._expected_locations = expected_locations
+        self._facts_request = facts_request
         self._inspections: dict[str, AnyHostReply] = {}
         self._pending_receipts: list[ModuleStep] = []
 
@@ -171,9 +171,7 @@ class HostPass:
     def _build_inspection(self, module: str) -> ModuleStep:
         """Build the request that makes this Ansible module report the managed host's state without changing it."""
         step, predicts = _INSPECTIONS[module]
-        relay = None
-        if module == "key_archive":
-            relay = key_archive.FactsRequest(belongs=self._expected_locations)
+        relay = self._facts_request if module == "key_archive" else None
         return ModuleStep(module=module, step=step, relay=relay, predict=predicts)
 
     def _send_batch(self, steps: list[ModuleStep], items: ItemsByModule) -> list[AnyHostReply]:

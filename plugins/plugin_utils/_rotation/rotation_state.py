@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.issuer_upkeep import Upkeep
@@ -89,6 +90,12 @@ class RotationState:
     def list_items(self, keys: Iterable[str]) -> list[key_rotation.KeyItem]:
         """Return the keys' items of key_rotation."""
         return [self.items.rotated[key] for key in keys]
+
+    def list_reserved(self) -> list[str]:
+        """Return the locations from which no archived key may move to a copy."""
+        key_ids: dict[str, str | None] = dict.fromkeys(self.items.rotated)
+        key_ids.update({key: planned.row["key_id"] for key, planned in self.planned.items()})
+        return lost_keys.list_reserved(key_ids)
 
     def select(self, *steps: NextStep) -> list[PlannedKey]:
         """Return the keys whose next step is one of these. A key that this run has replaced is only finished."""

@@ -13,6 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
@@ -211,7 +212,9 @@ def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
 def attach_archive_facts(state: RotationState, items: Sequence[Any], is_stable: bool) -> None:
     """Have the next calls return what ``archive`` needs to know about these items."""
     if items:
-        step = build_step("key_archive", key_archive.FACTS.name, items, key_archive.FactsRequest(belongs=[]))
+        reserved = lost_keys.find_reserved(state.vault, state.host, state.list_reserved(), state.expected)
+        request = key_archive.FactsRequest(belongs=[], reserved=reserved)
+        step = build_step("key_archive", key_archive.FACTS.name, items, request)
         state.calls.attach("archive", step, is_stable=is_stable)
 
 

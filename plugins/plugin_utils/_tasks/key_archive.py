@@ -112,7 +112,9 @@ def run_by_store(task: ControllerTask[protocol.Options]) -> TaskResult:
         if len(items) == len(task.params["keys"]):
             return run(task)
         params: Any = {**task.params, "keys": list(items)}
-        return run(replace(task, params=params, send=partial(task.send, keys=params["keys"]), expected=None))
+        send = partial(task.send, keys=params["keys"])
+        declared = [item["key"] for item in task.params["keys"]]
+        return run(replace(task, params=params, send=send, expected=None, reserved_locations=declared))
 
     return isolation.run_by_store(task.params["keys"], run_for)
 
@@ -154,7 +156,10 @@ def run(
             _check_policy(task, [item["usage"] for item in params["keys"]], groups, layer_warnings)
         reply = facts
         if reply is None:
-            reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.in_task)))  # 1
+            kept = [location for location in (*locations, *task.reserved_locations) if location not in new_keys]
+            reserved = lost_keys.find_reserved(task.vault, task.host, kept, expected.on_host)
+            request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
+            reply = task.call(protocol.FACTS, request)  # 1
         if new_keys:
             reply = replace(reply, results=_presume_new_keys(params["keys"], reply.results, new_keys))
         refuse_agent_keys(reply.results, groups, recipients)

@@ -330,7 +330,10 @@ def start_pass(task: _Task, items: ItemsByModule) -> HostPass:
     keys_to_archive = [item["key"] for item in items["key_archive"]]
     known = {} if task.vault is None else task.expected
     belonging = lost_keys.find_expected_keys(task.vault, task.host, keys_to_archive, known)
-    host = HostPass(task.send, items, sorted(belonging.in_task))
+    declared = [*keys_to_archive, *task.reserved_locations]
+    reserved = lost_keys.find_reserved(task.vault, task.host, declared, belonging.on_host)
+    facts_request = archive_protocol.FactsRequest(belongs=sorted(belonging.in_task), reserved=reserved)
+    host = HostPass(task.send, items, facts_request)
     host.next_request["certificates"] = _list_certificate_paths(items["private_key"])
     return host
 
@@ -362,6 +365,7 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     if outcome.fatal:
         return
     task = _update_expected(task, generated.result)
+    task = _reserve_locations(task, host, generated.result)
     # key_archive still reports a lost key, and logs that.
     host.exclude_keys(generated.errors.keys() - generated.result.get("lost_keys", {}).keys())
     host.exclude_keys(generated.errors, ("csr", "key_certificate"))
@@ -392,6 +396,13 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     if marked_ids or not task.check_mode:
         again = _run_archive(task, host, new_keys, absent, marked_ids)  # 5
         outcome.add("archived", replace(again, result=pass_results.merge_archives(archived.result, again.result)))
+
+
+def _reserve_locations(task: _Task, host: HostPass, generated: TaskResult) -> _Task:
+    """Return the task in which no archived key moves to a copy, even if the keys are later archived in parts."""
+    found = {row["key"]: row["key_id"] for row in generated.get("results", ())}
+    key_ids = {item["key"]: found.get(item["key"]) for item in host.items["key_archive"]}
+    return replace(task, reserved_locations=[*task.reserved_locations, *lost_keys.list_reserved(key_ids)])
 
 
 def find_unarchivable(task: _Task, items: ItemsByModule) -> dict[str, str]:

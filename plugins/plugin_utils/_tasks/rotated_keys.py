@@ -350,7 +350,8 @@ class _Modules:
 
     def _build_task(self, send: SendStep, **options: object) -> ControllerTask[Any]:
         params: Any = {**self._task.params, **options}
-        return replace(self._task, params=params, send=send, expected=self._state.expected)
+        reserved = self._state.list_reserved()
+        return replace(self._task, params=params, send=send, expected=self._state.expected, reserved_locations=reserved)
 
     def _build_module_task(self, module: str, items: Sequence[Any], **options: object) -> ControllerTask[Any]:
         return self._build_task(self._state.calls.bind(module, items), keys=list(items), **options)
