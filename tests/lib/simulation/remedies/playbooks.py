@@ -117,7 +117,8 @@ def recover_extractable(simulation: Simulation, remedy: dict, _failed: Run) -> N
     sharers = simulation.world.list_sharers(host, name)
     for sharer in sharers:
         sharer.items[name].update(state="absent", extractable=True)
-    run_and_follow(simulation, Run("provision", limit=host.name if len(sharers) == 1 else None))
+    removal = Run("provision", limit=host.name if len(sharers) == 1 else None)
+    run_and_follow(simulation, removal, heeded=("certify", "retire_if_gone"))  # a former name keeps the key there
     for sharer in sharers:
         sharer.items.get(name, {}).pop("state", None)
     if not host.has_key(remedy["key"]):

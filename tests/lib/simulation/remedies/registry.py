@@ -40,16 +40,17 @@ def follow(simulation: Simulation, failed: Run, outcome: Outcome) -> None:
         HANDLERS[remedy["action"]](simulation, remedy, failed)
 
 
-def run_and_follow(simulation: Simulation, run: Run) -> bool:
+def run_and_follow(simulation: Simulation, run: Run, heeded: tuple[str, ...] = ("certify",)) -> bool:
     """Run a playbook for a remedy, and return whether it has succeeded. Follow its own remedies too.
 
-    After a success, that is only a request for a certificate, without which the rotation stays unfinished.
+    After a success, these are only the ``heeded`` actions, without which the run has not served its purpose. By
+    default, that is a request for a certificate, without which the rotation stays unfinished.
     The run is not repeated here: as long as it is needed, the first failure asks for it again.
     """
     outcome = simulation.run(run)
     waiting = simulation.notes.setdefault("runs for remedies", [])
     if outcome.succeeded:
-        outcome = replace(outcome, remedies=[remedy for remedy in outcome.remedies if remedy["action"] == "certify"])
+        outcome = replace(outcome, remedies=[remedy for remedy in outcome.remedies if remedy["action"] in heeded])
     if not waiting:
         waiting.append(run)
         follow(simulation, run, outcome)
