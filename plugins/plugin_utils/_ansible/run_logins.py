@@ -55,7 +55,7 @@ class RunMemory:
         os.close(self._descriptor)
 
     def read(self, name: str) -> set[str]:
-        """Return the members of a set. ``name`` and the members are digests."""
+        """Return the members of a set. ``name`` and the members are hexadecimal."""
         content = os.pread(self._descriptor, os.fstat(self._descriptor).st_size, 0).decode()
         members = set()
         for line in content.splitlines():

@@ -16,7 +16,7 @@ A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -116,6 +117,7 @@ def find_obstacles(
     inventory_hosts: Collection[str],
     keys: Mapping[str, str],
     read_shared_keys: ReadSharedKeys | None = None,
+    check_mode: bool = False,
 ) -> dict[str, Obstacle]:
     """Return, by location, the obstacle for each of these keys that may be neither destroyed nor relabelled.
 
@@ -123,6 +125,7 @@ def find_obstacles(
         leaving: The hosts that give the keys up.
         keys: The key IDs by location. Successors, and keys that hosts cannot share, are ignored.
         read_shared_keys: Given for a removal, to which the third rule applies.
+        check_mode: Whether the hosts that would have given a key up earlier in this run no longer count.
     """
     shareable = {location: key_id for location, key_id in keys.items() if token_users.is_tracked(location)}
     if vault is None or not shareable:
@@ -142,12 +145,24 @@ def find_obstacles(
     obstacles = {}
     for location, key_id in guarded.items():
         others = users[key_id].difference(leaving)
+        if check_mode:
+            others -= _read_predicted_leavers(key_id)
         if not others and read_shared_keys:  # 3
             others = token_users.find_declaring(vault, key_id, location, read_shared_keys).difference(leaving)
         if others:
             unlisted = others.difference(inventory_hosts)
             obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))
     return obstacles
+
+
+def predict_leaving(host: str, key_ids: Iterable[str]) -> None:
+    """Remember for this run that a host would give these keys up, which check mode does not note in the vault."""
+    for key_id in key_ids:
+        run_logins.get_memory().change(key_id, host.encode("utf-8", "surrogatepass").hex(), True)
+
+
+def _read_predicted_leavers(key_id: str) -> set[str]:
+    return {bytes.fromhex(host).decode("utf-8", "surrogatepass") for host in run_logins.get_memory().read(key_id)}
 
 
 def format_hosts(hosts: Collection[str]) -> str:

@@ -339,12 +339,14 @@ def _find_keys_to_leave(
         VaultRolledBack, VaultMoved: The vault cannot name the users.
     """
     absent = {item["key"] for item in task.params["keys"] if item["state"] == "absent"}
-    if not task.check_mode:
+    if task.check_mode:
+        token_removal.predict_leaving(task.host, [on_tokens[location] for location in absent.intersection(on_tokens)])
+    else:
         declared = [*(item["key"] for item in task.params["keys"]), *task.other_locations]
         token_users.record(task.vault, task.host, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
 
     obstacles = token_removal.find_obstacles(
-        task.vault, [task.host, *retiring], task.hosts, on_tokens, task.read_shared_keys
+        task.vault, [task.host, *retiring], task.hosts, on_tokens, task.read_shared_keys, task.check_mode
     )
     for location, obstacle in obstacles.items():
         if obstacle.stale:
