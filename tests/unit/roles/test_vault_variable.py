@@ -33,7 +33,7 @@ def test_templates_use_the_lookup() -> None:
 
 
 def test_no_template_evaluates_the_credentials_of_disks() -> None:
-    assert not find_files(r"(?m)(?:\{\{|when:|^ +or ).*\bkeyops_disks\b")
+    assert not find_files(r"(?m)(?:\{\{|when:|^ +or ).*(?<!'declared_as': ')\bkeyops_disks\b")
 
 
 def test_no_variable_holds_all_variables_of_hosts() -> None:

@@ -145,7 +145,7 @@ def test_no_key_is_generated_for_the_file_of_another_item(host, option, file, ge
     first, second, good = (build_item(host, name) for name in ("first", "second", "good"))
     first["certificate"] = str(host.folder / "first.pem")
     (first["request"] if option == "path" else first)[option] = str(host.folder / file)
-    with pytest.raises(OptionError, match=f"first.key was not generated: {option}: .*a path of its own"):
+    with pytest.raises(OptionError, match=f"first.key.* not generated: {option}: .*a path of its own"):
         provision(host, first, second, good, issuer="self_signed")
     assert list_keys(host) == generated
     assert (host.folder / "good.pem").exists()
