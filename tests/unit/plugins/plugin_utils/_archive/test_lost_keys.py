@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import shlex
+import shutil
 from dataclasses import replace
 
 import pytest
@@ -139,6 +140,48 @@ def test_a_moved_key_is_not_lost(scene: story.Scene, host: story.Machine) -> Non
     assert not scene.archive(host, "moved.key")["changed"], "its archive is the same"
     assert {name: row["state"] for name, row in known(host).items()} == {"moved.key": "sound"}
     assert host.run("private_key", keys=[item(host)])["changed"]
+
+
+@pytest.mark.parametrize("witness", ["receipt", "vault"])
+def test_a_copy_does_not_hide_the_loss_of_a_declared_key(scene: story.Scene, host: story.Machine, witness: str) -> None:
+    (host.folder / "mail.key").rename(host.folder / "copy.key")
+    if witness == "vault":
+        (host.folder / "state").rename(host.folder / "gone")
+    else:
+        host.name = "renamed"
+    both = [{"key": str(host.folder / name)} for name in ("mail.key", "copy.key")]
+    with pytest.raises(OptionError, match=r"copy\.key has the same key that was archived from \S+/mail\.key"):
+        host.run("key_archive", keys=both, key_owner="mail1", recovery_groups=scene.groups())
+    with pytest.raises(KeyLost):
+        host.run("private_key", keys=[item(host)])
+
+
+def provision(scene: story.Scene, host: story.Machine, items: list[dict], check_mode: bool = False) -> dict:
+    archive = [{"key": entry["key"], "usage": entry["usage"]} for entry in items]
+    options = {"generate": items, "archive": archive, "key_owner": "mail1", "recovery_groups": scene.groups()}
+    return host.run("provisioned_keys", check_mode, **options)
+
+
+@pytest.mark.parametrize("names", [("mail.key", "copy.key"), ("copy.key", "mail.key")])
+def test_a_refused_copy_does_not_take_the_place_of_the_key(
+    scene: story.Scene, host: story.Machine, names: tuple[str, str]
+) -> None:
+    shutil.copy(host.folder / "mail.key", host.folder / "copy.key")
+    items = [item(host, name) for name in names]
+    with pytest.raises(OptionError, match="name it once"):
+        provision(scene, host, items)
+    lose(host, "mail.key")
+    for _run in range(2):
+        with pytest.raises((KeyLost, OptionError), match="A key is lost"):  # the class is that of the first item
+            provision(scene, host, items)
+    assert not (host.folder / "mail.key").exists()
+
+
+def test_a_key_moves_from_a_declared_place_that_gets_another(scene: story.Scene, host: story.Machine) -> None:
+    (host.folder / "mail.key").rename(host.folder / "moved.key")
+    for check_mode in (True, False):
+        assert provision(scene, host, [item(host, lost="replace"), item(host, "moved.key")], check_mode)["changed"]
+    assert {name: row["state"] for name, row in known(host).items()} == {"mail.key": "sound", "moved.key": "sound"}
 
 
 def test_a_vault_of_an_earlier_release_knows_lost_keys_too(scene: story.Scene, host: story.Machine) -> None:
