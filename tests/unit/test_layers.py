@@ -225,10 +225,14 @@ def test_archiving_ships_no_opening_code() -> None:
 
 
 def test_hosts_load_what_their_keys_need() -> None:
-    """Code of tokens, and what seals keys, would cost each task of each host."""
-    flows = ("private_key", "key_archive", "csr")
-    program = "".join(f"import {PREFIX}module_utils._tasks.{flow}\n" for flow in flows)
-    program += "import sys; print(*(name for name in sys.modules if '._tokens.' in name or '._sealing.' in name))"
+    """A host compiles all that it imports, in every call. A re-run for key files needs none of these subjects."""
+    flows = ("provisioned_keys", "private_key", "key_archive", "csr", "key_certificate")
+    used = [f"_tasks.{flow}" for flow in flows]
+    used += [f"_stores.files.{part}" for part in ("generation", "sealing", "signing")]
+    unused = ("_tokens", "_sealing", "_statements", "_ca", "_discovery", "_disks", "_delivery")
+    prefixes = tuple(f"{PREFIX}module_utils.{subject}." for subject in unused)
+    program = "".join(f"import {PREFIX}module_utils.{name}\n" for name in used)
+    program += f"import sys; print(*(name for name in sys.modules if name.startswith({prefixes})))"
     path = {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=path)
     assert done.stdout.split() in ([], [f"{PREFIX}module_utils._tokens.uri"])

@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
@@ -60,6 +59,9 @@ class CertificateFile:
 
     def select_chain(self, key_id: str) -> CertificateFile:
         """Return a copy with only the certificate of this key and its issuers, in that order."""
+        # Not at the top: a run without changes builds no chain.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+
         return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
 
     @property
@@ -89,6 +91,9 @@ def read_ca_reply(path: str) -> CertificateFile | None:
     existing = safe_files.read_existing(path, follow_links=True)
     if existing is None:
         return None
+    # Not at the top: a run without changes reads no reply.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+
     try:
         return CertificateFile(existing, ca_replies.parse(existing.content, path))
     except FormatError as error:

@@ -20,7 +20,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Al
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -91,5 +90,8 @@ def _generate_key(algorithm: str, usage: str) -> PrivateKey:
     key = key_file.from_cryptography(key_object, usage)
     if usage in NONSIGNING:
         return key
+    # Not at the top: only a new signing key needs a proof.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+
     # Sign now, because loading an RSA key again costs as much as generating it.
     return replace(key, signing_proof=signing_proof.require_proof(key_object, key.facts.key_id))

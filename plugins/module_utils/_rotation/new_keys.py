@@ -135,6 +135,8 @@ def publish(final_paths: Mapping[str, str]) -> None:
     Raises:
         KeyExists: Another process has created a file at the final path.
     """
+    if not final_paths:
+        return
     # Not at the top: few runs stage a key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 

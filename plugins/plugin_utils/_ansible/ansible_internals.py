@@ -31,6 +31,7 @@ import contextlib
 import dataclasses
 import gc
 import importlib
+import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -54,6 +55,8 @@ _UNEVALUATED = "__keyops_unevaluated"
 _START_OF_MAIN = b"\nif __name__ == "
 
 atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
+# A full collection in a worker would visit, and thereby copy, all that it has inherited: 0.1 s for each task and host.
+os.register_at_fork(after_in_child=gc.freeze)
 
 
 class ModuleRunner(ActionBase):
@@ -83,7 +86,8 @@ class ModuleRunner(ActionBase):
         """Run a module on the task's host, and return its result without members that set facts or add hosts."""
         filtered: list[list[str]] = []
         self._filtered = filtered
-        result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
+        with buffered_python():
+            result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
         if not filtered:
             raise AnsibleNotKnown(
                 "this ansible-core release is unsupported by keyops.lifecycle, so the host's reply was discarded; "
@@ -366,6 +370,17 @@ def get_callback_host(result: Any) -> str:
     """Return the inventory name of the host from the result that a callback gets."""
     host = result.host if hasattr(result, "host") else result._host
     return str(host.get_name())
+
+
+@contextlib.contextmanager
+def buffered_python() -> Iterator[None]:
+    """Hide ``PYTHONUNBUFFERED`` from child processes. With it, a local host reads its module one byte at a time."""
+    value = os.environ.pop("PYTHONUNBUFFERED", None)
+    try:
+        yield
+    finally:
+        if value is not None:
+            os.environ["PYTHONUNBUFFERED"] = value
 
 
 @contextlib.contextmanager

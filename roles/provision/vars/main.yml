@@ -11,9 +11,10 @@ __keyops_wanted: >-
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | list) | max }}"
-# Whether the keys themselves need further tasks, and not only their services.
+__keyops_has_items: "{{ __keyops_keys != [] or __keyops_disks != [] or keyops_tokens != [] }}"
+# Whether the keys themselves need further tasks, and not only their services. For the lookup, see __keyops_prepares.
 __keyops_is_unfinished: >-
-  {{ (__keyops_provisioned is skipped and (__keyops_keys != [] or __keyops_disks != [] or keyops_tokens != []))
+  {{ (__keyops_provisioned is skipped and lookup('ansible.builtin.vars', '__keyops_has_items') | bool)
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
      or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.unchecked_cas is defined }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"

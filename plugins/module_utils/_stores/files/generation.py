@@ -44,7 +44,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
@@ -177,6 +176,9 @@ class FileStorage(GeneratingStore):
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
+        # Not at the top: a key that is registered needs no proof.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import zipfile
@@ -14,7 +15,10 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import insert_importer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    buffered_python,
+    insert_importer,
+)
 
 SCRIPT = """
 import json, sys, zipimport
@@ -52,10 +56,21 @@ def test_a_script_of_an_unknown_form_is_not_changed() -> None:
     assert insert_importer(b"main()\n") == b"main()\n"
 
 
+def test_a_child_process_does_not_inherit_unbuffered_input(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+
+    with buffered_python():
+        inherited = subprocess.check_output(["env"], text=True)
+
+    assert "PYTHONUNBUFFERED=1" not in inherited.splitlines()
+    assert os.environ["PYTHONUNBUFFERED"] == "1"
+
+
 @pytest.mark.system
-def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path) -> None:
+def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     interpreter = tmp_path / "python"
-    interpreter.write_text(f'#!/bin/sh\ntee {tmp_path}/script | {sys.executable} "$@"\n')
+    interpreter.write_text(f'#!/bin/sh\nenv >{tmp_path}/env\ntee {tmp_path}/script | {sys.executable} "$@"\n')
     interpreter.chmod(0o700)
     options = {"keys": [{"key": str(tmp_path / "web.key"), "usage": "signature"}], "state_dir": str(tmp_path / "state")}
     command = ["ansible", "localhost", "-m", "keyops.lifecycle.private_key", "-a", json.dumps(options)]
@@ -66,3 +81,4 @@ def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path) -> Non
     assert done.returncode == 0, done.stdout + done.stderr
     assert (tmp_path / "web.key").exists()
     assert b"install_zip_importer()" in (tmp_path / "script").read_bytes()
+    assert "PYTHONUNBUFFERED=1" not in (tmp_path / "env").read_text().splitlines()
