@@ -18,6 +18,9 @@ DUE = "all keys due"
 PING, PEER = "ping", "peer"
 #: How many times faster than the peer a run should be, by keys a host.
 _FASTER = {(2, FIRST): 1.0, (2, AGAIN): 2.5, (10, FIRST): 4.0, (10, AGAIN): 10.0, (2, DUE): 0.8, (10, DUE): 3.0}
+#: The stricter goals of ten local hosts with two keys each and SQLite: the largest fraction of the peer's time.
+_FRACTION = {FIRST: 0.7, AGAIN: 0.3, DUE: 0.9}
+_REFERENCE = (Fleet("10"), 2, "sqlite")
 _ROTATE_PINGS, _LINES = 2.5, 3
 #: The cost of one more host counts as flat if it grows by at most this factor from one interval to the next.
 _FLAT = 1.2
@@ -64,7 +67,9 @@ def _print_run(setting: Setting, what: str, ping: Setting, peer: Setting | None)
     pings = run.seconds / ping.find_median(AGAIN).seconds
     faster = peer.find_median(what).seconds / run.seconds if peer and what in peer.runs else None
     goal = ""
-    if faster:
+    if faster and (setting.fleet, setting.keys, setting.side) == _REFERENCE:
+        goal = _mark(f"ours/peer {1 / faster:.2f} <= {_FRACTION[what]:g}", 1 / faster <= _FRACTION[what])
+    elif faster:
         least = _FASTER[setting.keys, what]
         goal = _mark(f"peer/ours >= {least:g}", faster >= least)
     elif what == ROTATE:

@@ -84,6 +84,7 @@ def play(
     variables: dict | None = None,
     changed: bool | None = None,
     inventory: Sequence[Path] = (FLEET / "inventory.yml",),
+    arguments: Sequence[str] = (),
 ) -> Played:
     """Run a playbook and measure it.
 
@@ -93,6 +94,7 @@ def play(
         variables: extra variables.
         changed: whether every host must report a change, or no host may; None for plays that are not judged.
         inventory: its sources.
+        arguments: further arguments of ansible-playbook.
 
     Raises:
         SystemExit: it failed, or did not do what it should.
@@ -103,6 +105,7 @@ def play(
         side.programs / "ansible-playbook",
         *(f"--inventory={path}" for path in inventory),
         playbook,
+        *arguments,
         "-e",
         f"@{file}",
     ]

@@ -7,9 +7,9 @@
     tests/tools/with-env python tests/benchmark/whole_job.py --fleet 10 --vault sqlite --keys 2 [--no-peer]
 
 Each P-256 key gets a CSR and a certificate from a file CA. We archive half of the keys and sign on the controller; the
-peer archives nothing and signs on the host. First runs are measured once, and the other plays in rounds, of which
-the median counts. CPU time is that of ansible-playbook and its children: it includes local hosts, but neither SSH hosts
-nor the OpenBao servers. With "all keys due", both sides replace every key, CSR and certificate.
+peer archives nothing and signs on the host. All plays are measured in rounds, of which the median counts; each first
+run starts in new directories. CPU time is that of ansible-playbook and its children: it includes local hosts, but
+neither SSH hosts nor the OpenBao servers. With "all keys due", both sides replace every key, CSR and certificate.
 
 The peer requires ``tests/tools/venv .build/venv-bench bench``, and the SSH hosts ``KEYOPS_FLEET=bench tests/fleet/up``.
 """
@@ -133,13 +133,8 @@ class Bench:
         return {**server, **login, "auth_method": "approle", "validate_certs": True, "connections": 16, "timeout": 60}
 
 
-def measure(bench: Bench, options: argparse.Namespace) -> None:
-    """Do all first runs, then the rounds. Each round covers all settings, so that a slow phase affects them alike."""
-    # Untimed runs over one host compile the Python files of both sides.
-    for vault in options.vault:
-        bench.start_ours(Fleet("1"), 2, vault).run_again()
-    if options.peer:
-        bench.start_peer(Fleet("1"), 2)
+def _start_trials(bench: Bench, options: argparse.Namespace) -> list[Trial]:
+    """Do one first run of every setting."""
     trials = []
     for fleet in map(Fleet, options.fleet):
         print(f"First runs on {fleet} hosts", file=sys.stderr)
@@ -148,6 +143,21 @@ def measure(bench: Bench, options: argparse.Namespace) -> None:
             if options.peer and fleet.name != _BETWEEN:
                 trials.append(bench.start_peer(fleet, keys))
             trials += [bench.start_ours(fleet, keys, vault) for vault in options.vault]
+    return trials
+
+
+def measure(bench: Bench, options: argparse.Namespace) -> None:
+    """Do all first runs, then the rounds. Each round covers all settings, so that a slow phase affects them alike."""
+    # Untimed runs over one host compile the Python files of both sides.
+    for vault in options.vault:
+        bench.start_ours(Fleet("1"), 2, vault).run_again()
+    if options.peer:
+        bench.start_peer(Fleet("1"), 2)
+    trials = _start_trials(bench, options)
+    for _number in range(options.rounds - 1):
+        for trial, repeated in zip(trials, _start_trials(bench, options), strict=True):
+            for run in repeated.setting.runs.get(FIRST, ()):
+                trial.setting.add(FIRST, run)
     for number in range(options.rounds):
         print(f"Round {number + 1} of {options.rounds}", file=sys.stderr)
         for trial in trials:
