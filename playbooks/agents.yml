@@ -15,8 +15,11 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
+    - name: Read the inventory
+      ansible.builtin.import_tasks: tasks/sample_hosts.yml
+
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: true
@@ -26,7 +29,7 @@
       keyops.lifecycle.recovery_agents:
         vault: >-
           {{ keyops_officer_vault if keyops_officer_vault is defined and keyops_vault_of is not defined
-             else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
+             else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
         destroyer_vault: >-
           {{ omit if keyops_destroyer_vault is not defined
              else lookup('keyops.lifecycle.vault', 'destroyer') if keyops_vault_of is defined else keyops_destroyer_vault }}
@@ -47,7 +50,7 @@
       keyops.lifecycle.escrow_deposit:
         vault: >-
           {{ keyops_officer_vault if keyops_officer_vault is defined and keyops_vault_of is not defined
-             else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
+             else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
         recovery_groups: "{{ __keyops_all_groups }}"
         group: "{{ item.key }}"
         dest: "{{ item.value }}"

@@ -16,8 +16,11 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
+    - name: Read the inventory
+      ansible.builtin.import_tasks: tasks/sample_hosts.yml
+
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: true
@@ -64,7 +67,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
     - name: Ban
       ansible.builtin.import_tasks: tasks/compromise_step.yml
@@ -86,7 +89,7 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
     __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"

@@ -28,7 +28,7 @@
   # All retirements are recorded before anything is revoked, whatever strategy ansible.cfg sets.
   strategy: ansible.builtin.linear
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
     __keyops_retires_play_hosts: true
@@ -36,6 +36,9 @@
     # The second list adds the certificates that follow from the issuer.
     __keyops_declared: "{{ __keyops_keys + __keyops_keys | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
   tasks:
+    - name: Read the inventory
+      ansible.builtin.import_tasks: tasks/sample_hosts.yml
+
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: "{{ keyops_strict | default(false, true) }}"

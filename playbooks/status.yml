@@ -15,8 +15,11 @@
   hosts: localhost
   connection: local
   gather_facts: false
-  vars_files: [vars/inventory_dir.yml, vars/recovery_groups.yml]
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
+    - name: Read the inventory
+      ansible.builtin.import_tasks: tasks/sample_hosts.yml
+
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: true
@@ -24,7 +27,7 @@
 
     - name: Compare the vault with the current agents
       keyops.lifecycle.archive_status:
-        vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=groups['all']) }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=__keyops_samples.vault) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
         find: "{{ keyops_find | default(omit) }}"
         dest: "{{ keyops_status_file | default(omit) }}"

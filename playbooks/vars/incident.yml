@@ -5,12 +5,12 @@
 # Listing records, the signing register and recovery requests requires the duty migrator on a vault server.
 # A departure is routine, so it needs only the archiver's login.
 __keyops_officer_vault: >-
-  {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=groups['all']) if keyops_departed_owner is defined
+  {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=__keyops_samples.vault) if keyops_departed_owner is defined
      else keyops_officer_vault if keyops_officer_vault is defined and (keyops_vault_of is not defined or inventory_hostname != 'localhost')
-     else lookup('keyops.lifecycle.vault', 'migrator', hosts=groups['all']) }}
-# Unlike sum, the filter flatten would evaluate every option of every key, and fail for a passphrase that this operator lacks.
+     else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
+# Only the issuers are flattened: on the keys, that filter would evaluate every option, and fail for a passphrase that this operator lacks.
 __keyops_all_issuers: >-
   {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
-      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select | sum(start=[])
-        | map(attribute='issuer', default={}) | list)
+      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select
+        | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1))
      | select | unique }}

@@ -9,4 +9,6 @@ inventory_dir: >-  # noqa: var-naming[read-only]
      else __keyops_inventory_dirs[0] if __keyops_inventory_dirs | length == 1
      else undef(hint='inventory_dir is undefined for localhost, because the hosts are not all from one inventory directory. '
                      ~ 'Add localhost to the inventory, or use absolute paths.') }}
-__keyops_inventory_dirs: "{{ groups['all'] | map('extract', hostvars) | map(attribute='inventory_dir', default='') | select | unique }}"
+__keyops_inventory_dirs: >-
+  {{ (__keyops_samples | default({})).get('inventory_dir', groups['all'])
+     | map('extract', hostvars) | map(attribute='inventory_dir', default='') | select | unique }}

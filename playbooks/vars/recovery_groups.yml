@@ -4,6 +4,7 @@
 
 ---
 __keyops_groups_of_hosts: >-
-  {{ groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique }}
+  {{ (__keyops_samples | default({})).get('recovery_groups', groups['all'])
+     | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | flatten(levels=1) | unique }}
 # The current recovery groups: those of all hosts, or the controller's own if no host in the inventory has any.
 __keyops_all_groups: "{{ __keyops_groups_of_hosts or keyops_recovery_groups | default([]) }}"

@@ -17,12 +17,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     fact_names,
     guards,
     host_patterns,
+    host_samples,
     required_hosts,
     variable_names,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
+    read_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -39,6 +41,9 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
+        if self._variables.get(host_samples.REQUEST):
+            samples = host_samples.select((name, read_host_variables(name, self._variables)) for name in task.hosts)
+            return {"changed": False, "results": [], "samples": samples}
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
         in_batches = self._variables.get(batch_sizes.IN_BATCHES)

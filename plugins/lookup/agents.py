@@ -48,7 +48,7 @@ import yaml
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_files, controller_paths
 
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
 
@@ -90,7 +90,7 @@ def _is_hidden_or_backup(path: Path) -> bool:
 def _read_agent(path: Path) -> dict[str, Any]:
     """Return a recovery agent's name and certificates from a YAML file; raise AnsibleLookupError if it is invalid."""
     try:
-        agent = yaml.safe_load(path.read_bytes())
+        agent = agent_files.read(path)
     except (OSError, ValueError, yaml.YAMLError) as error:
         raise AnsibleLookupError(f"agents: {path} cannot be read as YAML; ask the agent to send it again") from error
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:

@@ -63,3 +63,6 @@ def start_play() -> None:
     run_logins = sys.modules.get(f"{_PLUGINS}.plugin_utils._ansible.run_logins")
     if run_logins:
         run_logins._run = run_logins.RunMemory()
+    agent_files = sys.modules.get(f"{_PLUGINS}.plugin_utils._ansible.agent_files")
+    if agent_files:
+        agent_files.parse.cache_clear()

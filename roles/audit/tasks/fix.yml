@@ -19,11 +19,16 @@
   loop_control:
     label: "{{ item.key }}"
 
+- name: Find out whether any host has changed
+  ansible.builtin.set_fact:
+    __keyops_audit_is_outdated: >-
+      {{ not ansible_check_mode
+         and ansible_play_hosts_all | select('in', keyops_audit.audit.repairs) | map('extract', hostvars)
+             | map(attribute='__keyops_audit_fixed', default={}) | selectattr('changed', 'defined') | selectattr('changed') | length > 0 }}
+  run_once: true
+
 - name: Repeat the audit after the fixes
-  when:
-    - not ansible_check_mode
-    - ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_fixed', default={})
-      | selectattr('changed', 'defined') | selectattr('changed') | length > 0
+  when: __keyops_audit_is_outdated | bool
   block:
     - name: Scan the hosts again
       ansible.builtin.include_tasks: gather.yml

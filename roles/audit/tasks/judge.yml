@@ -2,6 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+- name: Read the inventory
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_takes_samples: true
+  register: __keyops_audit_sampled
+  run_once: true
+
 - name: Evaluate the scans, and store the result on the controller
   keyops.lifecycle.fleet_audit:
     gathered_as: __keyops_audit_gathered

@@ -6,7 +6,7 @@
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # The groups of the whole inventory, because the vault also has the keys of hosts that are not audited.
 __keyops_audit_groups: >-
-  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
+  {{ (__keyops_audit_sampled.samples.recovery_groups | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
       + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
 # Each host's settings for the playbook rotate. The issuer's secrets are not read, because an auditor may not have them.
 # hostvars lacks the play's variables. The first host's value stands for them, unless it is that host's own.

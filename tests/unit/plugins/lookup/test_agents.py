@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from ansible.errors import AnsibleLookupError
@@ -34,3 +36,16 @@ def test_a_file_with_another_end_is_an_error(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text("name: cleo\n")
     with pytest.raises(AnsibleLookupError, match=name):
         names(tmp_path)
+
+
+def test_a_file_is_parsed_again_only_when_it_changes(tmp_path: Path) -> None:
+    file = tmp_path / "agent.yml"
+    file.write_text("name: anna\n")
+    before = file.stat()
+    LookupModule().run([str(tmp_path)])[0][0]["name"] = "changed by the caller"
+    with mock.patch("yaml.safe_load", side_effect=AssertionError("parsed again")):
+        assert names(tmp_path) == ["anna"]
+
+    file.write_text("name: cleo\n")
+    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert names(tmp_path) == ["cleo"]

@@ -1,0 +1,11 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# One pass over the variables of all hosts. The later tasks evaluate those of the few hosts that differ (vars/samples.yml).
+- name: Read the inventory
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_takes_samples: true
+  register: __keyops_sampled
+  run_once: true

@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Select a sample of hosts that has every value of a variable, so that a playbook need not evaluate it for all hosts.
+
+Two hosts have the same value if the variable, and every variable that its templates name, is written the same for both.
+Nothing is evaluated here. A host whose value may depend on anything else is always in the sample.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Hashable, Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
+
+#: A playbook sets this variable on the task of inventory_check that returns the samples.
+REQUEST = "__keyops_takes_samples"
+
+#: The variables that each sample covers.
+_SAMPLES = {
+    "inventory_dir": ("inventory_dir",),
+    "recovery_groups": ("keyops_recovery_groups",),
+    "vault": (duty_logins.VARIABLE, *duty_logins.SEPARATE_VARIABLES.values()),
+}
+_WORD = re.compile(r"\w+")
+#: Calls of the lookups that read no variable of a host.
+_PLAIN_LOOKUP = re.compile(
+    r"""\b(?:lookup|query|q)\(\s*(['"])(?:keyops\.lifecycle\.agents|(?:ansible\.builtin\.)?(?:env|file))\1\s*,"""
+)
+#: With these words, a template can read a variable that it does not name.
+_INDIRECT = frozenset(("lookup", "query", "q", "vars", "hostvars", "include", "import", "extends"))
+#: It is the same for all hosts, and as large as the inventory.
+_GROUPS = "groups"
+
+
+def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[str]]:
+    """Return each sample's hosts in their given order, from each host's name and unevaluated variables."""
+    samples: dict[str, dict[Hashable, str]] = {name: {} for name in _SAMPLES}
+    for host, variables in hosts:
+        for name, covered in _SAMPLES.items():
+            definition = _Definition(variables, covered)
+            identity = frozenset(definition.written.items()) if definition.is_complete else host
+            samples[name].setdefault(identity, host)
+    return {name: list(sample.values()) for name, sample in samples.items()}
+
+
+class _Definition:
+    """How some variables of a host are written, together with those that they use.
+
+    Attributes:
+        written: A hashable copy of each of these variables.
+        is_complete: Whether the values depend on nothing else that differs between hosts.
+    """
+
+    def __init__(self, variables: Mapping[str, object], names: Iterable[str]) -> None:
+        self.written: dict[str, Hashable] = {}
+        self.is_complete = True
+        self._pending = set(names)
+        while self._pending and self.is_complete:
+            name = self._pending.pop()
+            if name in variables and name not in self.written and name != _GROUPS:
+                self.written[name] = self._freeze(variables[name])
+
+    def _freeze(self, value: object) -> Hashable:
+        """Return a hashable copy of a value, and note the variables that its templates may use."""
+        if isinstance(value, Mapping):
+            return dict, tuple((self._freeze(name), self._freeze(member)) for name, member in value.items())
+        if isinstance(value, (list, tuple)):
+            return list, tuple(map(self._freeze, value))
+        if isinstance(value, str) and "{" in value:
+            words = set(_WORD.findall(_PLAIN_LOOKUP.sub(" ", value)))
+            self._pending |= words
+            if words & _INDIRECT:
+                self.is_complete = False
+        if value is None or isinstance(value, (str, int, float)):
+            return type(value), value
+        self.is_complete = False  # for example, an encrypted value
+        return None
