@@ -86,7 +86,36 @@ class WriteIfConfirmedReply(TypedDict):
     unconfirmed: list[UnconfirmedKey]
 
 
+class DraftRequest(TypedDict):
+    """Which drafts the controller could use."""
+
+    #: Whether this call seals keys. Otherwise there are no drafts if any CSR depends on an archive.
+    is_sealing: bool
+
+
+class DraftReply(TypedDict):
+    """The CSRs that the host has signed without writing them."""
+
+    #: By path, each new CSR as PEM.
+    csrs: dict[str, str]
+    #: The module's rows once they are written.
+    rows: list[Row]
+    #: By key ID, the usage with which a key must be archived before any of the CSRs is used.
+    to_archive: dict[str, str]
+
+
+class WriteDraftsRequest(WriteIfConfirmedRequest):
+    """The drafts to write."""
+
+    #: By path, each CSR as PEM.
+    csrs: dict[str, str]
+
+
 #: Write the CSRs, relying on the host's receipts.
 WRITE: Step[None, None, Row] = Step(None)
 #: Write the CSRs unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
 WRITE_IF_CONFIRMED: Step[WriteIfConfirmedRequest | None, WriteIfConfirmedReply | None, Row] = Step("ask")
+#: In check mode, predict ``WRITE``. If all new CSRs are the first ones of key files, also return them as drafts.
+DRAFT: Step[DraftRequest, DraftReply | None, Row] = Step("draft")
+#: Write the drafts. It fails if an archive is unconfirmed, or if they are no longer the CSRs to write.
+WRITE_DRAFTS: Step[WriteDraftsRequest, None, Row] = Step("write_drafts")

@@ -12,14 +12,17 @@ If neither it nor the existing file has the desired content, the CSR is unsigned
 A nonsigning key is certified only if this host's receipt shows that it is archived: otherwise messages would be
 encrypted to a key that can still be lost. A controller with a vault uses the step ``ask`` to confirm those archives
 before anything changes.
+
+Within provisioned_keys, the step ``draft`` signs CSRs without writing them, and ``write_drafts`` writes them later with
+all the checks above.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -30,10 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
     KeyopsError,
+    NotArchivedRefused,
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
@@ -61,7 +65,8 @@ class _CsrPlan:
         key: If it is missing in check mode, this and all later fields are None.
         content: The desired content of the CSR.
         existing, before: The existing CSR file, and its content if it verifies.
-        warnings: The warnings about the key and its new CSR.
+        archive_warning: In check mode, that the key has no receipt yet.
+        warnings: The other warnings about the key and its new CSR.
         statement: The statement of possession of a key that cannot sign.
     """
 
@@ -73,6 +78,7 @@ class _CsrPlan:
     content: csr_profiles.Content | None = None
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
     existing_content: csr_profiles.Content | None = None
+    archive_warning: str | None = None
     warnings: tuple[str, ...] = ()
     statement: Any = field(default=None, repr=False)
 
@@ -80,6 +86,11 @@ class _CsrPlan:
     def needs_signing(self) -> bool:
         """Whether a new CSR must be signed, because no existing one has the desired content."""
         return self.content is None or self.existing_content != self.content
+
+    @property
+    def needs_archive(self) -> bool:
+        """Whether a new CSR must be signed for a key that has to be archived first."""
+        return self.needs_signing and self.usage not in usages.SIGNING and self.item["require_receipt"]
 
     @property
     def needs_attribute_change(self) -> bool:
@@ -94,7 +105,7 @@ class _CsrPlan:
         return choose_next_protection(self.existing, self.mode, self.item["owner"], self.item["group"], _MODE, _MODE)
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirmedReply, protocol.Row]:
+def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Write the CSRs of the task's keys, or return the keys whose archiving the controller must confirm first."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
@@ -105,7 +116,47 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirme
             unconfirmed = _list_unconfirmed_archives(plans, state_dir, task.read_relay(protocol.WRITE_IF_CONFIRMED))
             if unconfirmed:
                 return FlowResult(False, [], relay=protocol.WriteIfConfirmedReply(unconfirmed=unconfirmed))
-        return _apply_plans(task, plans)
+        if task.step == protocol.DRAFT.name:
+            return replace(_build_result(plans, {}), relay=_draft_csrs(plans, task.read_relay(protocol.DRAFT)))
+        if task.check_mode:
+            return _build_result(plans, {})
+
+        if task.step == protocol.WRITE_DRAFTS.name:
+            csrs = _check_drafts(plans, state_dir, task.read_relay(protocol.WRITE_DRAFTS))
+        else:
+            csrs = _sign_csrs(plans)  # 2
+        _write_csrs(plans, csrs)
+        return _build_result(plans, csrs)
+
+
+def _draft_csrs(plans: Sequence[_CsrPlan], request: protocol.DraftRequest) -> protocol.DraftReply | None:
+    """Sign the new CSRs and return them, if each is the first of a key file, in which signing changes nothing."""
+    to_sign = [plan for plan in plans if plan.needs_signing]
+    if not to_sign or any(plan.key is None or plan.warnings for plan in plans):
+        return None
+    if any(plan.existing or plan.statement or KeyLocation.parse(plan.item["key"]).file is None for plan in to_sign):
+        return None
+
+    to_archive = {}
+    for plan in plans:
+        if plan.key and plan.usage and (plan.needs_archive or plan.archive_warning):
+            to_archive[plan.key.facts.key_id] = plan.usage
+    if to_archive and not request["is_sealing"]:
+        return None
+    csrs = _sign_csrs(plans)
+    texts = {path: csr.decode("ascii") for path, csr in csrs.items()}
+    return protocol.DraftReply(csrs=texts, rows=_build_result(plans, csrs).results, to_archive=to_archive)
+
+
+def _check_drafts(plans: Sequence[_CsrPlan], state_dir: str, request: protocol.WriteDraftsRequest) -> dict[str, bytes]:
+    """Return the drafts by path, if they are exactly the CSRs to write and their keys' archives are confirmed."""
+    if _list_unconfirmed_archives(plans, state_dir, request):
+        raise NotArchivedRefused("a receipt names another archive than the one that this task has stored")
+    csrs = {path: text.encode() for path, text in request["csrs"].items()}
+    desired = {plan.path: plan.content for plan in plans if plan.needs_signing}
+    if desired != {path: csr_profiles.read(csr) for path, csr in csrs.items()}:
+        raise FileError("another process has changed a key or its CSR meanwhile")
+    return csrs
 
 
 def _open_stores(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> keys.Stores:
@@ -133,12 +184,7 @@ def _list_unconfirmed_archives(
     confirmed = relay["confirmed"] if relay else {}
     unconfirmed: list[protocol.UnconfirmedKey] = []
     for plan in plans:
-        if (
-            plan.key is None
-            or not plan.needs_signing
-            or plan.usage in usages.SIGNING
-            or not plan.item["require_receipt"]
-        ):
+        if plan.key is None or not plan.needs_archive:
             continue
         key_id = plan.key.facts.key_id
         receipt = _receipts.read_receipt(state_dir, key_id)
@@ -148,19 +194,15 @@ def _list_unconfirmed_archives(
     return unconfirmed
 
 
-def _apply_plans(
-    task: HostTask[protocol.Options], plans: Sequence[_CsrPlan]
-) -> FlowResult[protocol.WriteIfConfirmedReply, protocol.Row]:
-    """Write the planned CSRs, except in check mode, and return the module's result."""
+def _build_result(plans: Sequence[_CsrPlan], written: Mapping[str, bytes]) -> FlowResult[Any, protocol.Row]:
+    """Return the module's result. ``written`` has the new CSRs by path, and is empty in check mode."""
     changes = [plan.needs_signing or plan.needs_attribute_change for plan in plans]
-    written: dict[str, bytes] = {}
-    if not task.check_mode:
-        written = _sign_and_write_csrs(plans)
-
     rows = []
     diff = []
     warnings: list[str] = []
     for plan, changed in zip(plans, changes):
+        if plan.archive_warning:
+            warnings.append(plan.archive_warning)
         warnings += plan.warnings
         rows.append(_build_row(plan, changed, written.get(plan.path)))
         if changed:
@@ -194,7 +236,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
 
     usage = keys.determine_usage(item, key)
     archive_warning = keys.check_archived(item, key, usage, state_dir, check_mode)
-    warnings = [archive_warning] if archive_warning else []
+    warnings = []
     statement = keys.read_possession_statement(item, key, stores)
     content = keys.build_csr_content(item, key, usage, statement)
 
@@ -218,6 +260,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         content=content,
         existing=existing,
         existing_content=existing_content,
+        archive_warning=archive_warning,
         warnings=tuple(warnings),
         statement=statement,
     )
@@ -264,10 +307,14 @@ def _read_existing_csr(
         ) from error
 
 
-def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
-    """Sign and write the new CSRs, and set the mode and owner of those kept. Return the new CSRs by path."""
+def _sign_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
+    """Sign the new CSRs, and return them by path."""
+    return {plan.path: _sign_csr(plan) for plan in plans if plan.needs_signing}
+
+
+def _write_csrs(plans: Sequence[_CsrPlan], csrs: Mapping[str, bytes]) -> None:
+    """Write the new CSRs, which are given by path, and set the mode and owner of those kept."""
     to_sign = [plan for plan in plans if plan.needs_signing]
-    csrs = {plan.path: _sign_csr(plan) for plan in to_sign}  # 2
     files = [
         safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
     ]
@@ -281,7 +328,6 @@ def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
     for plan in plans:
         if plan.needs_attribute_change and plan.existing is not None:
             safe_files.set_attributes(plan.existing, plan.mode, plan.item["owner"], plan.item["group"])
-    return csrs
 
 
 def _sign_csr(plan: _CsrPlan) -> bytes:

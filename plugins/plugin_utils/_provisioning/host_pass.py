@@ -5,7 +5,8 @@
 """Batch the host calls of provisioned_keys.
 
 Every call that may change the host also inspects it for the modules that run next. Each module therefore plans from
-current facts without a call of its own, and calls the host only to apply a change.
+current facts without a call of its own, and calls the host only to apply a change. Receipts and drafted CSRs
+(csr_drafts.py) need no reply, so they are written at the start of the next call.
 """
 
 from __future__ import annotations
@@ -51,6 +52,7 @@ _INSPECTIONS_AFTER: dict[tuple[str, str | None], Sequence[str]] = {
     ("private_key", private_key.PROVISION.name): tuple(_INSPECTIONS),
     ("private_key", private_key.CONFIRMED.name): tuple(_INSPECTIONS),
     ("key_archive", key_archive.FACTS.name): ("csr", "key_certificate", "key_services"),
+    ("key_archive", key_archive.SEAL.name): ("csr", "key_certificate"),  # only for drafts
     ("csr", csr.WRITE.name): ("key_certificate",),
     ("csr", csr.WRITE_IF_CONFIRMED.name): ("key_certificate",),
     ("key_certificate", key_certificate.WRITE.name): ("key_archive",),
@@ -66,6 +68,10 @@ class KeysHeld(Exception):
         self.held = held
 
 
+class DraftsNotWritten(Exception):
+    """The host could not write the queued CSRs, or the receipts before them, and has run no later step."""
+
+
 class HostPass:
     """The calls to one host during one task.
 
@@ -73,6 +79,9 @@ class HostPass:
         items: By module, its option ``keys``.
         locations: Those of all keys to generate, even if they are excluded later.
         stored: By key ID, the digests of the sealed keys that this pass has stored in the vault.
+        stored_usages: By key ID, the usages of those keys.
+        wants_drafts: Whether the inspections of csr also sign the CSRs.
+        has_unwritten_drafts: Whether the host has yet to report on the queued CSRs.
         next_request: What the next call asks of the host in addition to its steps.
         certificates: By key reference, the certificates that the host has returned for ``next_request``.
         installed: By key reference, the certificates that key_certificate has installed or kept.
@@ -89,6 +98,9 @@ class HostPass:
         self.items = dict(items)
         self.locations: list[str] = [item["key"] for item in items["private_key"]]
         self.stored: dict[str, str] = {}
+        self.stored_usages: dict[str, str] = {}
+        self.wants_drafts = False
+        self.has_unwritten_drafts = False
         self.next_request = BatchRequest(steps=[])
         self.certificates: dict[str, str] = {}
         self.installed: dict[str, str] = {}
@@ -96,6 +108,7 @@ class HostPass:
         self._facts_request = facts_request
         self._inspections: dict[str, AnyHostReply] = {}
         self._pending_receipts: list[ModuleStep] = []
+        self._pending_drafts: list[ModuleStep] = []
 
     def bind(self, module: str, items: Sequence[Any]) -> SendStep:
         """Return a function that runs a step of this module for these keys on the host, and returns the host's reply.
@@ -118,6 +131,16 @@ class HostPass:
         """
         return self._inspections.pop(module, None)
 
+    def get_inspection(self, module: str) -> AnyHostReply | None:
+        """Return what ``take_inspection`` would, and keep it."""
+        return self._inspections.get(module)
+
+    def queue_drafts(self, csrs: dict[str, str]) -> None:
+        """Have the next call write these CSRs, given by path, after the receipts. It may raise DraftsNotWritten."""
+        request = csr.WriteDraftsRequest(confirmed=self.stored, csrs=csrs)
+        self._pending_drafts = [ModuleStep(module="csr", step=csr.WRITE_DRAFTS.name, relay=request, predict=False)]
+        self.has_unwritten_drafts = True
+
     def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = KEYS_OPTION_BY_MODULE) -> None:
         """Make these modules skip some keys from now on, and discard the cached state of the host."""
         if not keys:
@@ -127,8 +150,8 @@ class HostPass:
         self._inspections.clear()
 
     def finish(self) -> None:
-        """Send the host any archive receipts (confirmations that a key is archived) that are still queued."""
-        if self._pending_receipts:
+        """Send the host any archive receipts (confirmations that a key is archived) and CSRs that are still queued."""
+        if self._pending_receipts or self._pending_drafts:
             self._send_batch([], {})
 
     def _run_step(
@@ -153,9 +176,12 @@ class HostPass:
         steps = [requested]
         items = {module: option_overrides["keys"]}
         inspecting = [name for name in _INSPECTIONS_AFTER.get((module, step), ()) if self.items[name]]
+        is_sealing = step == key_archive.SEAL.name
+        if is_sealing and not (self.wants_drafts and "csr" in self._inspections and self._inspections["csr"].changed):
+            inspecting = []
         for name in inspecting:
             self._inspections.pop(name, None)
-            steps.append(self._build_inspection(name))
+            steps.append(self._build_inspection(name, is_sealing))
             items[name] = self.items[name]
 
         reply, *inspections = self._send_batch(steps, items)
@@ -167,9 +193,13 @@ class HostPass:
         self._pending_receipts.append(step)
         for receipt in request["receipts"]:
             self.stored[receipt["key_id"]] = receipt["sealed_key"]
+            self.stored_usages[receipt["key_id"]] = receipt["usage"]
 
-    def _build_inspection(self, module: str) -> ModuleStep:
+    def _build_inspection(self, module: str, is_sealing: bool) -> ModuleStep:
         """Build the request that makes this Ansible module report the managed host's state without changing it."""
+        if module == "csr" and self.wants_drafts:
+            request = csr.DraftRequest(is_sealing=is_sealing)
+            return ModuleStep(module=module, step=csr.DRAFT.name, relay=request, predict=True)
         step, predicts = _INSPECTIONS[module]
         relay = self._facts_request if module == "key_archive" else None
         return ModuleStep(module=module, step=step, relay=relay, predict=predicts)
@@ -177,18 +207,24 @@ class HostPass:
     def _send_batch(self, steps: list[ModuleStep], items: ItemsByModule) -> list[AnyHostReply]:
         """Run several module operations (``steps``) in one call to the managed host, and return their replies.
 
-        The call first writes any queued receipts, which are files that confirm that a key is archived. The steps after
+        The call first writes any queued receipts, which confirm that a key is archived, and then CSRs. The steps after
         the first only inspect the host, and the replies end before the first of them that fails. ``items`` has each
         module's list of keys; no other lists are sent, because they contain passphrases.
 
         Raises:
             HostFailed: Writing a receipt, or the first step, failed.
+            DraftsNotWritten: It replaces HostFailed if CSRs were queued, and no step has run.
             KeysHeld: No step has run, because a new key must not be generated.
         """
         receipts = self._pending_receipts
+        drafts = self._pending_drafts
+        queued = receipts + drafts
         self._pending_receipts = []
+        self._pending_drafts = []
+        if drafts:
+            items = {**items, "csr": self.items["csr"]}
         options = {option: items.get(module, []) for module, option in KEYS_OPTION_BY_MODULE.items()}
-        request: BatchRequest = {**self.next_request, "steps": receipts + steps}
+        request: BatchRequest = {**self.next_request, "steps": queued + steps}
         self.next_request = BatchRequest(steps=[])
         batch: HostReply[BatchReply, None] = self._send(BATCH.name, request, False, **options)
 
@@ -197,13 +233,18 @@ class HostPass:
         self.certificates.update(batch.relay.get("certificates", {}))
 
         answers = batch.relay["replies"]
-        for answer in answers[: len(receipts) + 1]:
+        if drafts:
+            self.has_unwritten_drafts = False
+            if any(answer.get("failed") for answer in answers[: len(queued)]):
+                self._pending_receipts = receipts if len(answers) <= len(receipts) else []
+                raise DraftsNotWritten
+        for answer in answers[: len(queued) + 1]:
             if answer.get("failed"):
                 raise HostFailed(dict(answer))
 
         replies = []
         warnings = batch.warnings
-        for answer in answers[len(receipts) :]:
+        for answer in answers[len(queued) :]:
             if not answer.get("failed"):
                 replies.append(convert_reply(answer, warnings))
             warnings = []  # the batch's own warnings are reported once

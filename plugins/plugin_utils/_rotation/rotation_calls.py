@@ -18,6 +18,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    csr,
     key_archive,
     key_certificate,
     provisioned_keys,
@@ -173,9 +174,9 @@ class RotationCalls:
 
     def _select_attachments(self, steps: Sequence[KeyStep]) -> list[str]:
         """Return the names of the inspections that follow these steps, and discard the replies that they outdate."""
-        # A batch of provisioned_keys may begin with receipts, and continues with inspections after its own step.
-        receipt_count = sum(step["step"] == key_archive.RECEIPT.name for step in steps)
-        leading_modules = {step["module"] for step in steps[: receipt_count + 1]}
+        # A batch of provisioned_keys may begin with queued writes, and continues with inspections after its own step.
+        queued_count = sum(step["step"] in (key_archive.RECEIPT.name, csr.WRITE_DRAFTS.name) for step in steps)
+        leading_modules = {step["module"] for step in steps[: queued_count + 1]}
         selected = []
         for name, attachment in self._attachments.items():
             if attachment.is_stable and name in self._inspections:

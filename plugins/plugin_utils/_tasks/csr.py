@@ -51,6 +51,19 @@ def run(
     return add_warnings(reply.raw, warnings + _warn_of_names(task.params["keys"]))
 
 
+def check_drafts(task: ControllerTask[protocol.Options], written: HostReply[None, protocol.Row]) -> TaskResult:
+    """Check CSRs that are yet to be written against any policy, and return the result that writing them has."""
+    items = task.params["keys"]
+    warnings: list[str] = []
+    if task.policy is not None:
+        # Not at the top, as in run.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+
+        policy_enforcement.check_csrs(task.policy, items, items)
+        warnings = policy_enforcement.check_csrs(task.policy, items, written.results)
+    return add_warnings(written.raw, warnings + _warn_of_names(items))
+
+
 def _warn_of_names(items: Sequence[protocol.KeyItem]) -> list[str]:
     """Return warnings about servers whose alternative names omit their common name. The host has checked the syntax."""
     named_items = [item for item in items if item["subject"] and item["subject_alt_name"]]

@@ -13,8 +13,9 @@
 6. Check and enrol the keys of the disks, which the first call has inspected (disk_keys.py).
 
 Each step runs its module's own entry file, with all its checks. It plans from the latest inspection, and calls the host
-only if there is something to apply: a host that has everything is called once, and a new host four times. A key that
-fails in one step takes no part in the later ones, and the others continue (isolation.py).
+only if there is something to apply: a host that has everything is called once, and a new host four times, or three
+if step 3 can write its files in the call of step 4 (csr_drafts.py). A key that fails in one step takes no part in the
+later ones, and the others continue (isolation.py).
 
 In check mode the host still has the old files, so steps 2 and 4 are told which keys and CSRs would be new.
 
@@ -79,13 +80,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     ca_order,
+    csr_drafts,
     first_certificates,
     isolation,
     item_mistakes,
     pass_results,
     split_addresses,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.host_pass import HostPass, KeysHeld
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.host_pass import (
+    DraftsNotWritten,
+    HostPass,
+    KeysHeld,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import (
     HOST_WIDE,
     ErrorClasses,
@@ -350,6 +356,7 @@ def run_steps(task: _Task, host: HostPass, fatal_at_first: ErrorClasses = HOST_W
         fatal_at_first: The errors that are fatal in the first step.
     """
     outcome = PassResult()
+    host.wants_drafts = not task.check_mode and csr_drafts.suit_issuers(host.items["key_certificate"])
     _run_steps_until_fatal(task, host, fatal_at_first, outcome)
     receipt_failure = isolation.capture_failure(host.finish)
     if receipt_failure:
@@ -379,16 +386,9 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     task = _update_expected(task, archived.result)
     host.exclude_keys(archived.errors)
 
-    requested = _run_module(task, host, "csr", csr.run, (host.take_inspection("csr"), host.stored))  # 3
-    outcome.add("requested", requested)
-    if outcome.fatal:
-        return
-    host.exclude_keys(requested.errors)
-
-    predicted_keys = _predict_keys_of_csrs(host, requested.result, new_keys) if task.check_mode else {}
-    certified = _run_certification(task, host, predicted_keys)  # 4
-    outcome.add("certified", certified)
-    rows: list[certificate_protocol.Row] = certified.result.get("results", [])
+    if not _certify_drafts(task, host, outcome):  # 3, 4
+        _request_and_certify(task, host, new_keys, outcome)
+    rows: list[certificate_protocol.Row] = outcome.steps.get("certified", {}).get("results", [])
     newly_certified = {row["key"] for row in rows if row["changed"]}
     if not any(item["key"] in newly_certified for item in host.items["key_archive"]):
         return
@@ -396,6 +396,51 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
     if marked_ids or not task.check_mode:
         again = _run_archive(task, host, new_keys, absent, marked_ids)  # 5
         outcome.add("archived", replace(again, result=pass_results.merge_archives(archived.result, again.result)))
+
+
+def _request_and_certify(task: _Task, host: HostPass, new_keys: Collection[str], outcome: PassResult) -> None:
+    """Write the CSRs, and then obtain and install the certificates."""
+    requested = _run_module(task, host, "csr", csr.run, (host.take_inspection("csr"), host.stored))
+    outcome.add("requested", requested)
+    if outcome.fatal:
+        return
+    host.exclude_keys(requested.errors)
+
+    predicted_keys = _predict_keys_of_csrs(host, requested.result, new_keys) if task.check_mode else {}
+    outcome.add("certified", _run_certification(task, host, host.take_inspection("key_certificate"), predicted_keys))
+
+
+def _certify_drafts(task: _Task, host: HostPass, outcome: PassResult) -> bool:
+    """Obtain certificates for the host's drafts, and write them with the CSRs in one call.
+
+    Return False if there are no usable drafts, or if they could not be written. ``_request_and_certify`` then meets the
+    same problem, and reports it for the key that has it.
+    """
+    inspections = (host.get_inspection("csr"), host.get_inspection("key_certificate"))
+    drafts = csr_drafts.select(*inspections, host.items["key_certificate"], host.stored_usages)
+    if drafts is None:
+        return False
+    csr_task = _build_module_task(task, host, "csr", host.items["csr"])
+    requested = isolation.capture_failure(lambda: csr.check_drafts(csr_task, drafts.written))
+    if requested.get("failed"):
+        return False
+
+    host.take_inspection("key_certificate")
+    host.queue_drafts(drafts.csrs)
+    try:
+        certified = _run_certification(task, host, drafts.inspection, {})
+        failure = isolation.capture_failure(host.finish)  # without a certificate, there has been no call
+    except DraftsNotWritten:
+        return False
+    finally:
+        host.wants_drafts = False
+    host.take_inspection("csr")
+    if host.has_unwritten_drafts:  # the call itself has failed
+        outcome.add("requested", IsolatedResult(failure or certified.result, is_fatal=True))
+    else:
+        outcome.add("requested", IsolatedResult(requested))
+        outcome.add("certified", certified)
+    return True
 
 
 def _reserve_locations(task: _Task, host: HostPass, generated: TaskResult) -> _Task:
@@ -454,14 +499,15 @@ def _run_archive(
     return _run_module(task, host, "key_archive", entry, (host.take_inspection("key_archive"),))
 
 
-def _run_certification(task: _Task, host: HostPass, predicted_keys: Mapping[str, PredictedKey]) -> IsolatedResult:
+def _run_certification(
+    task: _Task, host: HostPass, inspection: AnyHostReply | None, predicted_keys: Mapping[str, PredictedKey]
+) -> IsolatedResult:
     """Run the module key_certificate. It isolates the keys itself, and a repetition would order certificates twice."""
     items = host.items["key_certificate"]
     if not items:
         return IsolatedResult({"changed": False, "skipped": True})
 
     module_task = _build_module_task(task, host, "key_certificate", items)
-    inspection = host.take_inspection("key_certificate")
     result = isolation.capture_failure(
         lambda: key_certificate.run(module_task, inspection, predicted_keys, host.installed)
     )

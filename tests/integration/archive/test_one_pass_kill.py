@@ -60,7 +60,9 @@ def test_a_kill_after_each_effect(tmp_path):
         host = scene.machine("web")
         killed = run_in_child(partial(die_after, number, partial(provision, scene, host, ca), EFFECTS))[0]
         kept = {path: path.read_bytes() for path in host.folder.glob("*.key")}
-        if (host.folder / "mail.csr").exists() or list((ca.folder / "ca-records").glob("*/issued/*")):
+        if list((ca.folder / "ca-records").glob("*/issued/*")):
+            assert read_records(host, "mail.key")
+        if (host.folder / "mail.csr").exists() or (host.folder / "mail.pem").exists():
             assert read_records(host, "mail.key") and list(host.folder.glob("state/receipts/*.json"))
 
         provision(scene, host, ca)

@@ -1,0 +1,3 @@
+---
+minor_changes:
+  - provision, rotate - with a file CA on the controller, new keys need one call to their host less.
