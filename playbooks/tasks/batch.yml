@@ -17,10 +17,21 @@
   ansible.builtin.include_tasks: stop_batches.yml
   run_once: true
   vars:
+    # Each batch checks the one before it, so that no host's variables are read again and again.
+    __keyops_unchecked: >-
+      {{ ansible_play_hosts_all if ansible_play_hosts[0] in ansible_play_batch
+         else hostvars.localhost.__keyops_last_batch | default(ansible_play_hosts_all) }}
     __keyops_down: >-
-      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('__keyops_service_down', 'defined') | selectattr('__keyops_service_down')
+      {{ __keyops_unchecked | map('extract', hostvars) | selectattr('__keyops_service_down', 'defined') | selectattr('__keyops_service_down')
          | map(attribute='inventory_hostname') | list }}
   when: __keyops_down | length > 0
+
+- name: Note the batch for the next one
+  ansible.builtin.set_fact:
+    __keyops_last_batch: "{{ ansible_play_batch }}"
+  delegate_to: localhost
+  delegate_facts: true
+  run_once: true
 
 - name: Run the role, and defer a failure
   vars:

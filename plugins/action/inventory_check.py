@@ -83,7 +83,9 @@ class ActionModule(LifecycleAction):
         warnings = []
         if required:
             is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
-            warnings += inventory_check.require_variables(required, self._read_hosts(task.hosts), is_partial)
+            included = set(run.included)
+            names = sorted(task.hosts, key=lambda name: name not in included)  # the first with work ends the search
+            warnings += inventory_check.require_variables(required, self._read_hosts(names), is_partial)
         warnings += required_hosts.require(runs_on, run)
         if "keyops_exports" in task.params["variables"]:
             for host in self._read_hosts(run.included):

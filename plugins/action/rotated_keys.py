@@ -13,7 +13,13 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, typed, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    fact_names,
+    guards,
+    run_notes,
+    typed,
+    unknown_names,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -25,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_var
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_peers, rotation_services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
 
@@ -65,6 +71,7 @@ class ActionModule(LifecycleAction):
             progress = result["progress"]
             progress["names"].update(self._names)
             unknown_names.add_to_rows(progress["requests"]["waiting"], progress["names"])
+            rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         if self._user_options.get("previous") is None:
             return result
         return rotation_services.advance(
@@ -111,33 +118,35 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
-            exist=bool(others),
+            names=others,
             has_later_batches=self._has_later_batches(),
-            list_keys=lambda: self._list_keys(others),
-            list_results=lambda: self._list_results(others),
+            list_keys=self._list_keys,
             have_all_answered=self._have_all_answered,
             uses_other_vault=task.uses_other_vault,
             batch=self._variables.get("ansible_play_batch", ()),
             read_result=lambda host: read_registered(host, self._variables, _RESULT, {}),
+            scope=self._name_scope(),
         )
         return rotated_keys.run(task, peers)
 
-    def _list_keys(self, hosts: list[str]) -> Iterator[str]:
-        """Yield the reference of each key, and the device of each disk, that these hosts declare."""
-        for _name, variables, _own in iterate_host_variables(hosts, self._variables):
-            for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
-                if isinstance(item, Mapping) and "key" in item:
-                    yield str(item["key"])
-            try:
-                disks = DiskVariable(self._templar, variables).read_without_credentials()
-            except OptionError:  # that host's own task reports it
-                continue
-            yield from (str(item["device"]) for item in disks if "device" in item)
+    def _name_scope(self) -> str:
+        """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""
+        play = run_notes.name_play(self._variables)
+        if not play or _RESULT in self._variables or self._host_vaults is None:
+            return ""
+        return f"{play} {self._host_vaults.location}"
 
-    def _list_results(self, hosts: list[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
-        for name, variables, own in iterate_host_variables(hosts, self._variables):
-            if _RESULT in own:
-                yield name, variables[_RESULT]
+    def _list_keys(self, host: str) -> Iterator[str]:
+        """Yield the reference of each key, and the device of each disk, that a host declares."""
+        _name, variables, _own = next(iterate_host_variables([host], self._variables))
+        for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
+            if isinstance(item, Mapping) and "key" in item:
+                yield str(item["key"])
+        try:
+            disks = DiskVariable(self._templar, variables).read_without_credentials()
+        except OptionError:  # that host's own task reports it
+            return
+        yield from (str(item["device"]) for item in disks if "device" in item)
 
     def _has_later_batches(self) -> bool:
         remaining_hosts = self._variables.get("ansible_play_hosts", ())

@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, named_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, named_hosts, run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     read_host_variables,
@@ -64,7 +64,7 @@ class HostVaults:
 
     def uses_other_vault(self, host: str) -> bool:
         """Return whether a host of the inventory is known to use a different vault than the task."""
-        if not self._options or self._read(host) in (None, self._location):
+        if not self._options or self._read(host) in (None, self.location):
             return False
         return self._is_from_inventory
 
@@ -78,25 +78,37 @@ class HostVaults:
         if named_hosts.is_controller(self._host):
             selected = evaluate(self._templar, self._variables, SELECTOR)
             return str(selected) if selected else None
-        if self._read(self._host) != self._location:
+        if self._read(self._host) != self.location:
             return None
 
         default = self._read("localhost")
         if default is None:
-            is_default = not any(map(self.uses_other_vault, self._variables["groups"]["all"]))
+            is_default = self._is_only_vault()
         else:
-            is_default = default == self._location
+            is_default = default == self.location
         return None if is_default else self._host
 
+    def _is_only_vault(self) -> bool:
+        """Return whether no host of the inventory is known to use another vault. One search serves the whole play."""
+        play = run_notes.name_play(self._variables)
+        topic = f"only vault {play} {self.location}"
+        answers = run_notes.read(topic) if play else set()
+        if answers:
+            return answers == {"yes"}
+        is_only = not any(map(self.uses_other_vault, self._variables["groups"]["all"]))
+        run_notes.add(topic, "yes" if is_only else "no")
+        return is_only
+
     @functools.cached_property
-    def _location(self) -> Location:
+    def location(self) -> Location:
+        """The location of the task's vault."""
         return locate(self._options or {})
 
     @functools.cached_property
     def _is_from_inventory(self) -> bool:
         """Whether the task's vault is the inventory's. Otherwise the play has set it, perhaps for all hosts."""
         hosts = self._variables["groups"]["all"] if named_hosts.is_controller(self._host) else [self._host]
-        return any(self._read(host) == self._location for host in hosts)
+        return any(self._read(host) == self.location for host in hosts)
 
     def _read(self, host: str) -> Location | None:
         if host not in self._locations:

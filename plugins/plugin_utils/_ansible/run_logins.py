@@ -19,6 +19,7 @@ import contextlib
 import fcntl
 import json
 import os
+import re
 import secrets
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -58,11 +59,11 @@ class RunMemory:
         """Return the members of a set. ``name`` and the members are hexadecimal."""
         content = os.pread(self._descriptor, os.fstat(self._descriptor).st_size, 0).decode()
         members = set()
-        for line in content.splitlines():
-            if line.startswith(f"{name} +"):
-                members.add(line.rpartition("+")[2])
-            elif line.startswith(f"{name} -"):
-                members.discard(line.rpartition("-")[2])
+        for sign, member in re.findall(rf"\n{re.escape(name)} ([+-])(.*)", content):
+            if sign == "+":
+                members.add(member)
+            else:
+                members.discard(member)
         return members
 
     def change(self, name: str, member: str, is_member: bool) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
@@ -61,6 +62,10 @@ def choose_leader(ca: str, hosts: Sequence[str], hostvars: Mapping[str, Any]) ->
 
     The former keeps a later ``serial`` batch, or a slower host under the strategy ``free``, from asking again.
     """
+    return run_notes.find_host(f"CRL {ca}", hosts, lambda candidates: _search_leader(ca, candidates, hostvars))
+
+
+def _search_leader(ca: str, hosts: Sequence[str], hostvars: Mapping[str, Any]) -> str | None:
     first_user = None
     for host in hosts:
         leaders = [renewal["leader"] for renewal in hostvars[host].get(_FACT, ()) if renewal["ca"] == ca]

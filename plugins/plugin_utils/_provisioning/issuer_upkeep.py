@@ -59,10 +59,15 @@ def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: 
 
 
 def renew_crls(
-    upkeep: Upkeep, issuers_by_key: Mapping[str, IssuerOption], vault: Vault | None, playbook_dir: str, check_mode: bool
+    upkeep: Upkeep,
+    issuers_by_key: Mapping[str, IssuerOption],
+    vault: Vault | None,
+    playbook_dir: str,
+    check_mode: bool,
+    scope: str = "",
 ) -> None:
-    """Renew the CRLs that are due, and add the outcome to ``upkeep``."""
-    context = CrlContext(vault, playbook_dir, check_mode, upkeep.warnings)
+    """Renew the CRLs that are due, and add the outcome to ``upkeep``. ``scope`` is as in ``CrlContext``."""
+    context = CrlContext(vault, playbook_dir, check_mode, upkeep.warnings, scope)
     for issuer, _keys in _group_keys(issuers_by_key):
         if issuer.needs_crl_task():
             upkeep.needs_task = True

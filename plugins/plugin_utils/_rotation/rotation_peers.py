@@ -2,17 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compare a host with the other hosts of its play, to find mistyped names and copies of keys that are not archived."""
+"""Compare a host with the other hosts of its play, to find mistyped names and copies of keys that are not archived.
+
+Each host notes its key IDs for the run (run_notes.py), so that another host reads only the results that concern it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache, partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
@@ -22,37 +27,62 @@ class Peers:
     """The other hosts of the play. Their variables are read only if a check needs them.
 
     Attributes:
-        exist: Whether there is any.
+        names: Their names, in the order of the play.
         has_later_batches: Whether the play has ``serial``, and some hosts have yet to start.
-        list_keys: Yields the references of their declared keys.
-        list_results: Yields the name and the latest result of rotated_keys of each that has one.
+        list_keys: Yields the references of a host's declared keys.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
         uses_other_vault: Returns whether a host is known to use a different vault.
         batch: The hosts that run this task now, and have not failed.
         read_result: Returns a host's latest result of rotated_keys; empty if it has none.
+        scope: A name that only the hosts of this play with the same vault share; empty if there is none.
     """
 
-    exist: bool = False
+    names: Sequence[str] = ()
     has_later_batches: bool = False
-    list_keys: Callable[[], Iterable[str]] = tuple
-    list_results: Callable[[], Iterable[tuple[str, Mapping[str, Any]]]] = tuple
+    list_keys: Callable[[str], Iterable[str]] = lambda _host: ()
     have_all_answered: Callable[[], bool] = lambda: True
     uses_other_vault: Callable[[str], bool] = lambda _host: False
     batch: Collection[str] = ()
     read_result: Callable[[str], Mapping[str, Any]] = lambda _host: {}
+    scope: str = ""
+
+    @property
+    def exist(self) -> bool:
+        """Whether there is any."""
+        return bool(self.names)
+
+
+def announce(host: str, result: Mapping[str, Any]) -> None:
+    """Note the key IDs in a host's result of rotated_keys, before Ansible registers it."""
+    key_ids = set(_list_known_ids(result))
+    for row in result.get("results", ()):
+        key_ids.update(old["key_id"] for old in row.get("old", ()))
+    for key_id in key_ids:
+        run_notes.add(f"key {key_id}", host)
+
+
+def _list_known_ids(result: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the IDs of a host's current keys, and those of the user's IDs that the host or its vault knows."""
+    yield from (key_id for key_id, is_known in result.get("key_ids", {}).items() if is_known)
+    yield from (row["key_id"] for row in result.get("results", ()) if row.get("key_id"))
 
 
 def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:
     """Raise OptionError if ``only`` has a location that no host of the play declares in any spelling."""
-    missing = {text for text in only if not spellings.choose(text, declared)}
-    known = set(declared)
+    read_keys = cache(lambda host: list(peers.list_keys(host)))
+
+    def find_declaring(text: str, hosts: Sequence[str]) -> str | None:
+        return next((host for host in hosts if spellings.choose(text, read_keys(host))), None)
+
+    missing = {
+        text
+        for text in only
+        if not spellings.choose(text, declared)
+        and not run_notes.find_host(f"location {text}", peers.names, partial(find_declaring, text))
+    }
     if not missing:
         return
-    for key in peers.list_keys():
-        known.add(key)
-        missing = {text for text in missing if not spellings.choose(text, [key])}
-        if not missing:
-            return
+    known = set(declared).union(*map(read_keys, peers.names))
     raise OptionError(
         f"keyops_rotate_only: keyops_keys has no key file {', '.join(list_unknown(sorted(missing), known))}. Give the "
         "paths exactly as in keyops_keys."
@@ -61,13 +91,18 @@ def require_known_paths(only: Collection[str], declared: Collection[str], peers:
 
 def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Iterable[str], peers: Peers) -> None:
     """Raise OptionError if the user has named a key ID that neither the vault nor any host of the play knows."""
-    if all(is_known_by_id.values()) or not peers.have_all_answered():
-        return
     known = {key_id for key_id, is_known in is_known_by_id.items() if is_known}
     known.update(own_key_ids)
-    for _host, result in peers.list_results():
-        known.update(key_id for key_id, is_known in result.get("key_ids", {}).items() if is_known)
-        known.update(row["key_id"] for row in result.get("results", ()) if row["key_id"])
+    for key_id in is_known_by_id:
+        for host in run_notes.select(f"key {key_id}", peers.names):
+            if key_id in known:
+                break
+            known.update(_list_known_ids(peers.read_result(host)))
+    if known.issuperset(is_known_by_id) or not peers.have_all_answered():
+        return
+
+    for host in peers.names:
+        known.update(_list_known_ids(peers.read_result(host)))
     unknown = list_unknown(is_known_by_id, known)
     if unknown:
         raise OptionError(
@@ -80,8 +115,8 @@ def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
     """Return, by key ID, the vault's other hosts that had one of these keys, in use or old, when the play began."""
     using: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
     replaced: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
-    for host, result in peers.list_results():
-        for row in result.get("results", ()):
+    for host in _list_candidates(key_ids, peers):
+        for row in peers.read_result(host).get("results", ()):
             using.get(row["key_id"], set()).add(host)
             for old in row["old"]:
                 replaced.get(old["key_id"], set()).add(host)
@@ -96,3 +131,14 @@ def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
                 replaced=tuple(host for host in hosts if host not in using[key_id]),
             )
     return sharers
+
+
+def _list_candidates(key_ids: Collection[str], peers: Peers) -> Collection[str]:
+    """Return the other hosts whose results may have one of these keys of this host."""
+    candidates: set[str] = set()
+    for key_id in key_ids:
+        holders = run_notes.read(f"key {key_id}")
+        if not holders:  # not even this host's note has arrived, so the notes prove nothing
+            return peers.names
+        candidates |= holders
+    return candidates.intersection(peers.names)

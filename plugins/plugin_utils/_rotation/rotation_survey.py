@@ -39,7 +39,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     """Inspect and plan the keys that the run has not stopped."""
     if state.list_open():
         host_states.require_in_service(state.vault, state.host)
-        _look_after_issuers(state)
+        _look_after_issuers(state, peers)
         if not state.criteria.compromised:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
         _attach_inspections(state)
@@ -85,7 +85,7 @@ def _stop_departed(state: RotationState) -> None:
         _exclude(state, item.location)
 
 
-def _look_after_issuers(state: RotationState) -> None:
+def _look_after_issuers(state: RotationState, peers: Peers) -> None:
     """Find when the issuers expire. The first task of a run also renews their CRLs, except in an incident."""
     issuers = {}
     for key in state.items.rotated:
@@ -96,7 +96,7 @@ def _look_after_issuers(state: RotationState) -> None:
     if not state.progress.is_first or state.criteria.compromised:
         return
 
-    issuer_upkeep.renew_crls(state.upkeep, issuers, state.vault, state.playbook_dir, state.check_mode)
+    issuer_upkeep.renew_crls(state.upkeep, issuers, state.vault, state.playbook_dir, state.check_mode, peers.scope)
     state.warnings += state.upkeep.warnings
     state.progress.errors.update(state.upkeep.errors)
     state.progress.crls = state.upkeep.needs_task

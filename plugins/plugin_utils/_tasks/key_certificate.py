@@ -46,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -471,6 +472,8 @@ def _build_result(
         rows.append(row)
         if plan.needs_issuer and not task.check_mode:
             batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
+            if batch and not task.lockstep:  # so that ca_batches does not look for other hosts in it
+                run_notes.add(f"own batch {batch}", task.host)
             issued_path = issued_files.build_path(plan.item)
             waiting.append({**row, "batch": batch, "issued_path": issued_path, "is_renewal": plan.is_renewal})
         if row["changed"]:

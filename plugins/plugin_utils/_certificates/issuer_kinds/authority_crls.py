@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
@@ -89,11 +90,26 @@ def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlCont
             f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, restore "
             "them; in AWX or CI, set the CA's option records to a persistent directory"
         )
-    if records.has_new_notes(revocation_notes.compute_digest(context.vault)):
+    if _has_new_notes(records, context):
         return True
     if not records.exists() or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
         return False
     return bool(params["crl_url"]) or records.is_in_use()
+
+
+def _has_new_notes(records: Records, context: CrlContext) -> bool:
+    """Return whether the vault's notes have yet to be compared with the records.
+
+    The notes are not listed again if another host of the play has found them compared. A CRL that is signed is always
+    checked against the current ones.
+    """
+    topic = f"revocations {context.scope}"
+    if context.scope and not all(map(records.has_new_notes, run_notes.read(topic))):
+        return False
+    digest = revocation_notes.compute_digest(context.vault)
+    if context.scope and digest:
+        run_notes.add(topic, digest)
+    return records.has_new_notes(digest)
 
 
 def _run_revocation(

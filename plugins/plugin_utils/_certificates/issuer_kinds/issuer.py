@@ -100,12 +100,17 @@ class IssuerContext:
 
 @dataclass(frozen=True)
 class CrlContext:
-    """The parts of the task that an issuer needs to sign a CRL. They mean the same as in ``IssuerContext``."""
+    """The parts of the task that an issuer needs to sign a CRL. They mean the same as in ``IssuerContext``.
+
+    Attributes:
+        scope: A name that only the hosts of this play with the same vault share; empty if there is none.
+    """
 
     vault: Any
     playbook_dir: str
     check_mode: bool
     warnings: list[str] = field(default_factory=list)
+    scope: str = ""
 
 
 @dataclass(frozen=True)

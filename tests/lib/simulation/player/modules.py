@@ -197,6 +197,11 @@ def _create_directory(call: Call) -> dict:
     return {"changed": is_missing}
 
 
+def _connect(call: Call) -> dict:
+    call.connect()
+    return {"rc": 0}
+
+
 def _stat(call: Call) -> dict:
     call.connect()
     return {"stat": {"exists": os.path.exists(call.options["path"])}}
@@ -219,6 +224,7 @@ _BUILTIN: dict[str, Callable[[Call], dict]] = {
     "debug": lambda call: {"msg": call.options["msg"]},
     "fail": lambda call: {"failed": True, "msg": call.options["msg"]},
     "file": _create_directory,
+    "raw": _connect,
     "service": _manage_service,
     "set_fact": lambda call: {"ansible_facts": _serialize(call.options)},
     "stat": _stat,

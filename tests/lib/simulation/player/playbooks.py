@@ -26,6 +26,7 @@ from simulation.player.templating import COLLECTION, Variables, mark_templates, 
 _KEYWORDS = {
     *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
     *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
+    *("delegate_facts", "any_errors_fatal"),
 }
 _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tasks", "include_role", "import_role")}
 
@@ -96,6 +97,10 @@ class _Scope:
         )
 
 
+class _PlayEnded(Exception):
+    """A task has ended the play for all batches."""
+
+
 class _HostVariables(Mapping):
     """The variable ``hostvars``."""
 
@@ -105,7 +110,8 @@ class _HostVariables(Mapping):
     def raw_get(self, host: str) -> dict:
         return {**self._player.inventory[host], **self._player.facts[host], **self._player.run.variables}
 
-    __getitem__ = raw_get
+    def __getitem__(self, host: str) -> dict:
+        return self.raw_get(host)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._player.site.hosts)
@@ -127,6 +133,7 @@ class _Player:
         #: By host, the failure that no ``rescue`` has handled so far.
         self._failures: dict[str, dict] = {}
         self._play_hosts: list[str] = []
+        self._batch: list[str] = []
         self._play_variables: dict = {}
 
     def _read_inventory(self, host: str) -> dict:
@@ -171,8 +178,17 @@ class _Player:
         if self.run.limit:
             hosts = [host for host in hosts if host in self.run.limit.split(",")]
         self._play_hosts = hosts
-        hosts = [host for host in hosts if host not in self._failures]
-        return not hosts or bool(self._run_tasks(entry["tasks"], hosts, _Scope(directory, variables=variables)))
+        scope = _Scope(directory, variables={**variables, "ansible_play_name": entry["name"]})
+        size = int(known.evaluate(entry.get("serial", 0))) or len(hosts) or 1
+        for start in range(0, len(hosts), size):
+            self._batch = hosts[start : start + size]
+            active = [host for host in self._batch if host not in self._failures]
+            try:
+                if active and not self._run_tasks(entry["tasks"], active, scope):
+                    return False
+            except _PlayEnded:
+                break
+        return True
 
     def _read_variables(self, host: str, scope: _Scope) -> Variables:
         active = [name for name in self._play_hosts if name not in self._failures]
@@ -184,7 +200,7 @@ class _Player:
                 **self.facts[host],
                 **scope.parameters,
                 **self.run.variables,
-                "ansible_play_batch": active,
+                "ansible_play_batch": [name for name in self._batch if name not in self._failures],
                 "ansible_play_hosts": active,
                 "ansible_play_hosts_all": self._play_hosts,
                 "hostvars": _HostVariables(self),
@@ -200,6 +216,9 @@ class _Player:
                 hosts = self._run_block(task, hosts, scope.enter(task))
             elif action in _INCLUDES:
                 hosts = self._include(task, action, hosts, scope.enter(task))
+            elif action == "ansible.builtin.meta":  # the others change nothing here: no handlers, and no stray errors
+                if task[action] == "end_play":
+                    raise _PlayEnded
             elif "never" not in task.get("tags", ()):
                 hosts = self._run_task(task, action, hosts, scope.enter(task))
         return hosts
@@ -270,7 +289,8 @@ class _Player:
 
         succeeded = []
         for host, result in results.items():
-            self.facts[host].update(result.get("ansible_facts", {}))
+            owner = task["delegate_to"] if task.get("delegate_facts") else host
+            self.facts[owner].update(result.get("ansible_facts", {}))
             if "register" in task:
                 self.facts[host][task["register"]] = result
             self._outcome.changed |= result["changed"]

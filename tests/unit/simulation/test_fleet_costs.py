@@ -1,0 +1,213 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A playbook's cost grows no faster than the number of its hosts, and not with the hosts that --limit excludes."""
+
+import shutil
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from faults.outside import key_id
+from plays.counted_fleet import Cost, CountedFleet
+from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+#: Declares keys on these hosts of a fleet, runs what must come first, and returns the run to measure.
+Scenario = Callable[[CountedFleet, list[str]], Run]
+UNARCHIVED = {"archive": False, "require_receipt": False}
+
+
+def measure(fleet: CountedFleet, run: Run) -> Cost:
+    cost = fleet.measure(run)
+    assert cost.outcome.succeeded, cost.outcome.message
+    return cost
+
+
+def declare(fleet: CountedFleet, hosts: list[str], **options: object) -> list[dict]:
+    return [fleet.add_key(host, "mail", "key_agreement", **options) for host in hosts]
+
+
+def provide(fleet: CountedFleet, hosts: list[str], **options: object) -> list[dict]:
+    """Declare a decryption key on each host, and provision it."""
+    items = declare(fleet, hosts, **options)
+    measure(fleet, Run("provision", limit=",".join(hosts)))
+    return items
+
+
+def provision(fleet, hosts):
+    declare(fleet, hosts)
+    return Run("provision")
+
+
+def provision_again(fleet, hosts):
+    provide(fleet, hosts)
+    return Run("provision")
+
+
+def provision_in_batches(fleet, hosts):
+    declare(fleet, hosts)
+    return Run("provision", {"keyops_serial": 1})
+
+
+def provision_with_ca_host(fleet, hosts):
+    declare(fleet, hosts, ca_host="ca")
+    return Run("provision")
+
+
+def rotate(fleet, hosts, **options):
+    provide(fleet, hosts, **options)
+    time.sleep(1)  # the keys' times are in whole seconds
+    return Run("rotate", {"keyops_rotate_before": times.format_time(times.now())})
+
+
+def rotate_in_batches(fleet, hosts):
+    return Run("rotate", {**rotate(fleet, hosts).variables, "keyops_serial": 1})
+
+
+def rotate_unarchived(fleet, hosts):
+    return rotate(fleet, hosts, **UNARCHIVED)
+
+
+def rotate_with_ca_host(fleet, hosts):
+    return rotate(fleet, hosts, ca_host="ca")
+
+
+def rotate_by_path(fleet, hosts):
+    return Run("rotate", {"keyops_rotate_only": [provide(fleet, hosts)[-1]["key"]]})
+
+
+def rotate_by_id(fleet, hosts):
+    key = provide(fleet, hosts, **UNARCHIVED)[-1]["key"]
+    return Run("rotate", {"keyops_rotate_key_ids": [key_id(Path(key))]})
+
+
+def rotate_after_revocations(fleet, hosts):
+    provide(fleet, hosts)
+    with SqliteVault(str(fleet.vault_path)) as vault:
+        key_notes.add_revocations(vault, {f"{number:064x}": "operator" for number in range(50 * len(hosts))})
+    measure(fleet, Run("rotate", limit=hosts[0]))
+    return Run("rotate")
+
+
+def archive(fleet, hosts):
+    items = provide(fleet, hosts, **UNARCHIVED)
+    for item in items:
+        del item["archive"]
+    return Run("archive")
+
+
+def deliver(fleet, hosts):
+    for host, item in zip(hosts, provide(fleet, hosts), strict=True):
+        export = {"dest": f"{fleet.directory}/{host}/mail.p12", "password": "a long enough password for a bundle"}
+        fleet.hosts[host]["keyops_exports"] = [
+            {**export, "keys": [{name: item[name] for name in ("key", "certificate")}]}
+        ]
+    fleet.shared["keyops_reason"] = "a test"
+    return Run("deliver", check_mode=True)
+
+
+def prepare(_fleet, _hosts):
+    return Run("prepare")
+
+
+#: These read no variable of a host outside the limit.
+ON_HOSTS = [
+    rotate_unarchived,
+    provision_in_batches,
+    provision,
+    provision_again,
+    provision_with_ca_host,
+    rotate,
+    rotate_in_batches,
+    rotate_with_ca_host,
+    rotate_by_path,
+    rotate_by_id,
+    rotate_after_revocations,
+    archive,
+    deliver,
+    prepare,
+]
+
+
+def create_fleet(directory: Path, size: int) -> CountedFleet:
+    fleet = CountedFleet(directory / str(size), size)
+    measure(fleet, Run("provision", limit="ca"))
+    return fleet
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("scenario", ON_HOSTS)
+def test_one_more_host_costs_the_same_in_a_larger_fleet(tmp_path: Path, scenario: Scenario) -> None:
+    costs = []
+    for size in (3, 6):  # in a larger inventory, the first archiving also indexes the hosts
+        fleet = create_fleet(tmp_path, size)
+        # The first third has no keys, so that a search for the first such host shows.
+        costs.append(measure(fleet, scenario(fleet, fleet.names[size // 3 :])))
+    small, large = costs
+    assert large.reads["host0"] <= small.reads["host0"]
+    assert large.reads.total() <= 2 * small.reads.total()
+    assert large.vault <= 2.3 * small.vault  # the search for the end of the log takes logarithmic time
+
+
+@pytest.mark.full
+@pytest.mark.system
+@pytest.mark.parametrize("scenario", ON_HOSTS)
+def test_hosts_outside_the_limit_cost_nothing(tmp_path: Path, scenario: Scenario) -> None:
+    costs = []
+    for size in (20, 60):
+        fleet = create_fleet(tmp_path, size)
+        for host in fleet.names:
+            del fleet.hosts[host]["keyops_keys"]
+        # Archiving indexes the hosts that are new in the inventory, once.
+        for host in fleet.names[-4:]:
+            fleet.hosts[host]["keyops_keys"] = []
+        provide(fleet, fleet.names[-4:-2])
+
+        hosts = fleet.names[-2:]
+        cost = measure(fleet, replace(scenario(fleet, hosts), limit=",".join(hosts)))
+        assert set(cost.reads) <= {*hosts, "ca", "localhost"}
+        costs.append(cost)
+    small, large = costs
+    assert large.reads.total() == small.reads.total()
+    assert large.vault == pytest.approx(small.vault, abs=10)  # a note is written again if its time has changed
+
+
+@pytest.mark.system
+def test_a_copy_of_an_unarchived_key_is_found_and_mistyped_names_are_refused(tmp_path: Path) -> None:
+    fleet = create_fleet(tmp_path, 3)
+    first, _other, last = provide(fleet, fleet.names, **UNARCHIVED)
+    for name in ("key", "certificate"):
+        shutil.copyfile(first[name], last[name])
+    shared_id = key_id(Path(first["key"]))
+
+    outcome = fleet.measure(Run("rotate", {"keyops_rotate_key_ids": [shared_id]})).outcome
+    messages = {failure["host"]: failure["msg"] for failure in outcome.failures}
+    assert messages.keys() == {"host0", "host2"}
+    assert "on host2" in messages["host0"] and "on host0" in messages["host2"]
+    assert key_id(Path(first["key"])) == key_id(Path(last["key"])) == shared_id
+
+    for variable, value in {"keyops_rotate_key_ids": "0" * 64, "keyops_rotate_only": f"{last['key']}x"}.items():
+        assert f"{variable}: " in fleet.measure(Run("rotate", {variable: [value]})).outcome.message
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_the_next_run_compares_a_new_revocation_with_the_records(tmp_path: Path) -> None:
+    fleet = create_fleet(tmp_path, 2)
+    run = rotate_after_revocations(fleet, fleet.names)
+    with SqliteVault(str(fleet.vault_path)) as vault:
+        key_notes.add_revocations(vault, {"f" * 64: "operator"})
+        digest = key_notes.compute_revocations_digest(vault)
+    records = Records(None, fleet.root["certificate"], key_id(Path(fleet.root["key"])))
+    assert records.has_new_notes(digest)
+    measure(fleet, run)
+    assert not records.has_new_notes(digest)
