@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -26,6 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 #: The variable that names the host whose vault the playbooks on the controller use.
 SELECTOR = "keyops_vault_of"
+#: The variable in which a playbook has the result of host_samples.py.
+_SAMPLES = "__keyops_samples"
 _LOCATING_OPTIONS = ("backend", "path", "url", "mount", "namespace")
 
 #: Equal for all spellings of a vault's path or URL.
@@ -95,7 +97,7 @@ class HostVaults:
         answers = run_notes.read(topic) if play else set()
         if answers:
             return answers == {"yes"}
-        is_only = not any(map(self.uses_other_vault, self._variables["groups"]["all"]))
+        is_only = not any(map(self.uses_other_vault, self._list_hosts()))
         run_notes.add(topic, "yes" if is_only else "no")
         return is_only
 
@@ -107,8 +109,13 @@ class HostVaults:
     @functools.cached_property
     def _is_from_inventory(self) -> bool:
         """Whether the task's vault is the inventory's. Otherwise the play has set it, perhaps for all hosts."""
-        hosts = self._variables["groups"]["all"] if named_hosts.is_controller(self._host) else [self._host]
+        hosts = self._list_hosts() if named_hosts.is_controller(self._host) else [self._host]
         return any(self._read(host) == self.location for host in hosts)
+
+    def _list_hosts(self) -> Iterable[str]:
+        """Return hosts that together have all vaults of the inventory: the playbook's sample, or else all hosts."""
+        samples = evaluate(self._templar, self._variables, _SAMPLES)
+        return samples["vault"] if samples else self._variables["groups"]["all"]
 
     def _read(self, host: str) -> Location | None:
         if host not in self._locations:

@@ -35,6 +35,8 @@
     fail_at: "{{ keyops_audit_fail_at }}"
     limit: "{{ ansible_limit | default(omit) }}"
     outcome_dir: "{{ keyops_audit_dir }}"
+  vars:
+    __keyops_samples: "{{ __keyops_audit_sampled.samples }}"
   register: keyops_audit
   run_once: true
   delegate_to: localhost

@@ -211,3 +211,65 @@ def test_the_next_run_compares_a_new_revocation_with_the_records(tmp_path: Path)
     assert records.has_new_notes(digest)
     measure(fleet, run)
     assert not records.has_new_notes(digest)
+
+
+def status(fleet, hosts):
+    provide(fleet, hosts)
+    return Run("status")
+
+
+def audit(fleet, hosts):
+    provide(fleet, hosts)
+    return Run("audit", {"keyops_audit_fail_at": "never"})
+
+
+def audit_and_fix(fleet, hosts):
+    for item in provide(fleet, hosts):
+        Path(item["key"]).chmod(0o644)
+    return Run("audit", {"keyops_audit_fail_at": "never", "keyops_audit_fix": True})
+
+
+def compromise(fleet, hosts):
+    stolen = provide(fleet, hosts)[-1]["certificate"]
+    return Run("compromise", {"keyops_compromised_certificate": stolen, "keyops_reason": "a test"}, check_mode=True)
+
+
+def retire_host(fleet, hosts):
+    provide(fleet, hosts)
+    return Run("retire_host", {"keyops_host": hosts[-1], "keyops_reason": "a test"})
+
+
+@pytest.mark.full
+@pytest.mark.system
+@pytest.mark.parametrize("scenario", [status, audit, audit_and_fix, compromise, retire_host])
+def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario: Scenario) -> None:
+    costs = []
+    for size in (4, 8):
+        fleet = create_fleet(tmp_path, size)
+        costs.append(measure(fleet, scenario(fleet, fleet.names[size // 2 :])))
+    small, large = costs
+    assert large.reads["host1"] == small.reads["host1"]
+    assert large.reads.total() <= 2 * small.reads.total()
+    assert large.vault <= 2.3 * small.vault
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("scenario", [status, audit])
+def test_a_host_outside_the_limit_is_read_once(tmp_path: Path, scenario: Scenario) -> None:
+    fleet = create_fleet(tmp_path, 6)
+    vault = fleet.shared.pop("keyops_vault")  # so that the controller has to find it in the inventory
+    for variables in fleet.hosts.values():
+        variables["keyops_vault"] = vault
+    cost = measure(fleet, replace(scenario(fleet, ["host0"]), limit="host0,localhost"))
+    assert [cost.reads[host] for host in fleet.names[1:]] == [1] * 5
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_agents_reads_each_host_once(tmp_path: Path) -> None:
+    fleet = create_fleet(tmp_path, 4)
+    provide(fleet, fleet.names[-1:])
+    cost = fleet.measure(Run("agents", check_mode=True))
+    assert "A real run would wait for agent-1, agent-2" in cost.outcome.message
+    assert [cost.reads[host] for host in fleet.names] == [1] * 4
