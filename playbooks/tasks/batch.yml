@@ -29,6 +29,8 @@
 - name: Note the batch for the next one
   ansible.builtin.set_fact:
     __keyops_last_batch: "{{ ansible_play_batch }}"
+  vars:
+    ansible_become: false  # its settings may use variables that only the hosts have
   delegate_to: localhost
   delegate_facts: true
   run_once: true
