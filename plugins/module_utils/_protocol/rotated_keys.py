@@ -39,6 +39,14 @@ class KeyStep(ModuleStep):
     options: dict[str, Any]
 
 
+class DeferredStep(TypedDict):
+    """A step whose outcome the controller has anticipated."""
+
+    step: KeyStep
+    #: The results and the relay that it must return; None if it only has to succeed.
+    expected: ModuleReply | None
+
+
 class WatchedKey(TypedDict):
     """A key whose files no other run may have changed since this run last saw them."""
 
@@ -54,6 +62,8 @@ class BatchRequest(TypedDict):
     """The work of one call."""
 
     watched: list[WatchedKey]
+    #: They run first. If one fails or is not as expected, nothing else runs.
+    deferred: list[DeferredStep]
     #: They run in order, up to the first failure.
     steps: list[KeyStep]
     #: They run afterwards, change nothing, and do not depend on each other.
@@ -67,6 +77,8 @@ class BatchReply(TypedDict):
     overtaken: list[str]
     #: By key reference.
     fingerprints: dict[str, str]
+    #: Whether a deferred step has failed, or was not as expected.
+    mispredicted: bool
     replies: list[ModuleReply]
     inspections: list[ModuleReply]
     #: The header of each item of ``disks``.

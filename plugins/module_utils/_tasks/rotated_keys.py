@@ -41,7 +41,9 @@ def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
     watched = request["watched"]
     is_first_call = not any(key["fingerprint"] for key in watched)
     volumes = provisioned_keys.inspect_disks(task.params["disks"])
-    reply = protocol.BatchReply(overtaken=[], fingerprints={}, replies=[], inspections=[], volumes=volumes)
+    reply = protocol.BatchReply(
+        overtaken=[], fingerprints={}, mispredicted=False, replies=[], inspections=[], volumes=volumes
+    )
 
     with rotation_lock.hold(state_dir, task.check_mode or is_first_call):
         reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
@@ -51,7 +53,13 @@ def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
         if reply["overtaken"]:
             return FlowResult(False, [], relay=reply)
 
-        changed = False
+        warnings: list[str] = []
+        if not all(_run_deferred(task, deferred, warnings) for deferred in request["deferred"]):
+            reply["mispredicted"] = True
+            reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
+            return FlowResult(True, [], relay=reply, warnings=warnings)
+
+        changed = bool(request["deferred"])
         for step in request["steps"]:
             step_reply = _run_step(task, step)
             reply["replies"].append(step_reply)
@@ -62,7 +70,18 @@ def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
         reply["inspections"] = [_run_step(task, step) for step in request["inspections"]]
         if not is_first_call:
             reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
-    return FlowResult(changed, [], relay=reply)
+    return FlowResult(changed, [], relay=reply, warnings=warnings)
+
+
+def _run_deferred(task: _Task, deferred: protocol.DeferredStep, warnings: list[str]) -> bool:
+    """Run a deferred step, and return whether it went as expected. The warnings of an installation are added."""
+    reply = _run_step(task, deferred["step"])
+    if deferred["step"]["module"] == "key_certificate":
+        warnings += reply.get("warnings", ())
+    if reply.get("failed"):
+        return False
+    expected = deferred["expected"]
+    return expected is None or (reply["results"], reply["relay"]) == (expected["results"], expected["relay"])
 
 
 def _compute_fingerprints(watched: Sequence[protocol.WatchedKey], state_dir: str) -> dict[str, str]:

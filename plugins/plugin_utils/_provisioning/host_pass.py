@@ -11,7 +11,7 @@ current facts without a call of its own, and calls the host only to apply a chan
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -82,6 +82,8 @@ class HostPass:
         stored_usages: By key ID, the usages of those keys.
         wants_drafts: Whether the inspections of csr also sign the CSRs.
         has_unwritten_drafts: Whether the host has yet to report on the queued CSRs.
+        is_write_deferred: Returns whether ``send`` has kept the certificates for a later call. Its owner then adds
+            them to the archive records.
         next_request: What the next call asks of the host in addition to its steps.
         certificates: By key reference, the certificates that the host has returned for ``next_request``.
         installed: By key reference, the certificates that key_certificate has installed or kept.
@@ -101,6 +103,7 @@ class HostPass:
         self.stored_usages: dict[str, str] = {}
         self.wants_drafts = False
         self.has_unwritten_drafts = False
+        self.is_write_deferred: Callable[[], bool] = lambda: False
         self.next_request = BatchRequest(steps=[])
         self.certificates: dict[str, str] = {}
         self.installed: dict[str, str] = {}

@@ -5,7 +5,8 @@
 """Batch the host calls of rotated_keys, and notice when another run has changed a key between two of them.
 
 A module's options travel with its step. Inspections for later steps are attached to earlier calls, so that each call
-that changes the host also returns the facts for the next decision.
+that changes the host also returns the facts for the next decision. Writes whose outcome can be predicted
+wait for the next call (deferred_writes.py).
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated
     BATCH,
     BatchReply,
     BatchRequest,
+    DeferredStep,
     KeyStep,
     WatchedKey,
 )
@@ -39,13 +41,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.host_pass import convert_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import deferred_writes, rotation_rows
 
 #: The options that only the controller needs.
 _CONTROLLER_OPTIONS = ("keys", "exports", "previous", "recovery_groups")
 
 
 class Overtaken(Exception):
-    """Another process has changed these keys since this run last saw them. The call has changed nothing."""
+    """Another process has changed these keys since this run last saw them. The call has changed nothing.
+
+    Without keys, deferred writes did not go as predicted, and the call has run nothing after them.
+    """
 
     def __init__(self, keys: Sequence[str]) -> None:
         """Keep the key references."""
@@ -96,6 +102,26 @@ class RotationCalls:
         self._watched: list[KeyItem] = []
         self._attachments: dict[str, _Attachment] = {}
         self._inspections: dict[str, provisioned_keys.ModuleReply] = {}
+        self._deferred: list[DeferredStep] = []
+        self._deferred_keys: list[KeyItem] = []
+        self._has_deferred = False
+
+    def has_deferred_writes(self) -> bool:
+        """Return whether writes wait for the next call."""
+        return bool(self._deferred)
+
+    def allow_deferring(self) -> None:
+        """Let the certificates of the watched keys wait for the next call, at most once in a task.
+
+        The inspection ``keys`` must be attached. Taking ``sealed`` ends the permission.
+        """
+        if not self._has_deferred:
+            self.attach("sealed", self._attachments["keys"].step, after="key_archive")
+
+    def flush(self) -> None:
+        """Send the deferred writes, unless a call has taken them along."""
+        if self._deferred:
+            self._run([])
 
     def watch(self, items: Iterable[KeyItem]) -> None:
         """Make the next calls raise Overtaken if another process changes one of these keys."""
@@ -134,7 +160,24 @@ class RotationCalls:
         for module_step in request["steps"]:
             keys = option_overrides[KEYS_OPTION_BY_MODULE[module_step["module"]]]
             steps.append(KeyStep(**module_step, options={"keys": keys}))
-        return HostReply(False, [], provisioned_keys.BatchReply(replies=self._run(steps)), {})
+        replies = self._defer(steps) or self._run(steps)
+        return HostReply(False, [], provisioned_keys.BatchReply(replies=replies), {})
+
+    def _defer(self, steps: Sequence[KeyStep]) -> list[provisioned_keys.ModuleReply]:
+        """Keep a batch's writes for the next call, and return their predicted replies; none if they must run now."""
+        writes = deferred_writes.select_writes(steps)
+        before = self.take_reply("sealed") if writes else None
+        if before is None:
+            return []
+        rotation_rows.check_unverified_rows(self._watched, before)
+        prediction = deferred_writes.predict(writes, self._attachments["keys"].step, before)
+        if prediction is None:
+            return []
+        self._deferred = prediction.steps
+        self._deferred_keys = self._watched
+        self._has_deferred = True
+        self._inspections["keys"] = prediction.inspection
+        return prediction.replies
 
     def _run_step(
         self, module: str, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
@@ -148,14 +191,17 @@ class RotationCalls:
         """Run steps and the attached inspections in one call, and return the steps' replies up to the first failure.
 
         Raises:
-            Overtaken: Nothing has run.
+            Overtaken: None of ``steps`` has run, and the deferred writes are no longer kept.
         """
         attached = self._select_attachments(steps)
         request = BatchRequest(
             watched=self._list_watched(steps),
+            deferred=[{**deferred, "step": self._complete(deferred["step"])} for deferred in self._deferred],
             steps=[self._complete(step) for step in steps],
             inspections=[self._complete(self._attachments[name].step) for name in attached],
         )
+        self._deferred = []
+        self._deferred_keys = []
         batch: HostReply[BatchReply, None] = self._send(
             BATCH.name, request, False, **dict.fromkeys(_CONTROLLER_OPTIONS)
         )
@@ -169,6 +215,8 @@ class RotationCalls:
             raise Overtaken(reply["overtaken"])
 
         self.fingerprints.update(reply["fingerprints"])
+        if request["deferred"] and reply["mispredicted"]:
+            raise Overtaken([])
         self._inspections.update(zip(attached, reply["inspections"]))
         return reply["replies"]
 
@@ -191,7 +239,8 @@ class RotationCalls:
         if any(step["step"] == key_certificate.WITHDRAW.name for step in steps):
             return []
         watched = []
-        for item in self._watched:
+        items = {item["key"]: item for item in (*self._deferred_keys, *self._watched)}
+        for item in items.values():
             watched.append(
                 WatchedKey(
                     key=item["key"],

@@ -22,7 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates, item_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
+    csr_drafts,
+    first_certificates,
+    item_mistakes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
@@ -62,7 +66,12 @@ def prepare(state: RotationState, modules: Modules) -> None:
 
     state.begin_step(keys, last_module=[module for module in _MODULES if items[module]][-1])
     rotation_steps.attach_archive_facts(state, old_items, is_stable=True)
+    if _may_defer_writes(state, planned, items):
+        state.calls.allow_deferring()
     outcome = modules.provision(items)
+    state.calls.take("sealed")
+    if state.calls.has_deferred_writes():
+        state.deferred.update(keys)
     for result in outcome.steps.values():
         state.absorb(result)
     if outcome.fatal:
@@ -72,6 +81,16 @@ def prepare(state: RotationState, modules: Modules) -> None:
     # If an old key is refused, its successor is the remedy.
     rotation_steps.archive(state, modules, old_items, skips_refused=True)
     state.end_step(keys)
+
+
+def _may_defer_writes(state: RotationState, planned: Sequence[PlannedKey], items: ModuleLists) -> bool:
+    """Return whether the successors' certificates may be installed by the call that switches (deferred_writes.py).
+
+    A key with an audience is excluded: a failure to record its certificate would come between switch and notification.
+    """
+    if state.check_mode or not items["key_archive"] or not csr_drafts.suit_issuers(items["key_certificate"]):
+        return False
+    return all(key.plan.step is NextStep.PREPARE and not state.needs_notification(key.key) for key in planned)
 
 
 def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:

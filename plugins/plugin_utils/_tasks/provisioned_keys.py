@@ -390,7 +390,7 @@ def _run_steps_until_fatal(task: _Task, host: HostPass, fatal_at_first: ErrorCla
         _request_and_certify(task, host, new_keys, outcome)
     rows: list[certificate_protocol.Row] = outcome.steps.get("certified", {}).get("results", [])
     newly_certified = {row["key"] for row in rows if row["changed"]}
-    if not any(item["key"] in newly_certified for item in host.items["key_archive"]):
+    if host.is_write_deferred() or not any(item["key"] in newly_certified for item in host.items["key_archive"]):
         return
     marked_ids = _find_marked_for_destruction(task, archived.result, newly_certified) if task.check_mode else ()
     if marked_ids or not task.check_mode:

@@ -233,6 +233,7 @@ def _execute(state: RotationState, modules: _Modules, peers: Peers, is_repeated:
     shared_switches.agree(state, modules)
     shared_switches.decide(state, peers)
     rotation_steps.switch(state, modules)  # 5
+    state.calls.flush()
     if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
         _execute(state, modules, peers)  # a key whose earlier rotation is now finished is due again
@@ -261,6 +262,7 @@ def _leave(state: RotationState, keys: Iterable[str]) -> None:
         taken.clear()
     state.calls.take("keys")
     state.calls.take("archive")
+    state.calls.take("sealed")
     state.expected = None
 
 
@@ -385,7 +387,9 @@ class _Modules:
     def provision(self, items: ModuleLists) -> PassResult:
         settings = self._state.items.archive_settings if items["key_archive"] else {}
         task = self._build_task(self._state.calls.send_pass, **settings)
-        return provisioned_keys.run_steps(task, provisioned_keys.start_pass(task, items))
+        host = provisioned_keys.start_pass(task, items)
+        host.is_write_deferred = self._state.calls.has_deferred_writes
+        return provisioned_keys.run_steps(task, host)
 
     def keep_unrecoverable(self, planned: Sequence[PlannedKey]) -> list[str]:
         return key_rotation_info.keep_unrecoverable(self._task, planned)

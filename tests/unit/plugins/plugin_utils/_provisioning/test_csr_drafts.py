@@ -6,9 +6,14 @@
 
 from __future__ import annotations
 
+import itertools
+import ssl
+from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
+from faults.durable_steps import run_until_step
 from faults.outside import key_id
 from issuers.authorities import authority
 from plays import story
@@ -17,14 +22,22 @@ from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, IssuerRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_issuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import csr_drafts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
+
+def read_id(item):
+    return key_id(Path(item["key"]))
 
 
 class Site:
     """One host with a decryption key and a signing key, and a CA on the controller."""
 
     def __init__(self, scene, ca):
+        self.vault_path = scene.vault_path
         self.host = scene.machine("web1")
         self.estate = Estate(scene, self.host, ca)
         self.mail = self.estate.item("mail", algorithm="ec-p256", usage="key_agreement")
@@ -34,6 +47,20 @@ class Site:
     def provision(self, *items):
         self.host.calls.clear()
         return self.host.run("provisioned_keys", keys=list(items), **self.settings)
+
+    def rotate(self, items, key_ids):
+        self.host.calls.clear()
+        return Roles(self.host).rotate(items, key_ids=key_ids, **self.settings)
+
+    def assert_mail_is_rotated(self, old_id):
+        """Check that the log has the replacement, and the new key's record its certificate."""
+        new_id = read_id(self.mail)
+        leaf = Path(self.mail["certificate"]).read_text().partition(ssl.PEM_FOOTER)[0] + ssl.PEM_FOOTER
+        with closing(SqliteVault(str(self.vault_path))) as vault:
+            record = records.list_valid(records.read_revisions(vault, [new_id])[new_id])[-1]
+            assert rotation_events.read_replaced_keys(vault)[new_id] == {old_id}
+        assert ssl.PEM_cert_to_DER_cert(leaf) in record.certificates and record.place == self.mail["key"]
+        assert not list(Path(self.mail["key"]).parent.glob("mail*.next"))
 
     def list_receipts(self):
         return list(self.host.folder.glob("state/receipts/*.json"))
@@ -93,14 +120,62 @@ def test_a_signing_key_takes_two_calls(site):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize(("names", "calls"), [(["www"], 5), (["www", "mail"], 6)])
-def test_the_calls_of_a_rotation(site, names, calls):
+@pytest.mark.parametrize("names", [["www"], ["www", "mail"]])
+def test_the_calls_of_a_rotation(site, names):
     items = [getattr(site, name) for name in names]
     site.provision(*items)
-    site.host.calls.clear()
-    result = Roles(site.host).rotate(items, key_ids=[key_id(Path(item["key"])) for item in items], **site.settings)
+    result = site.rotate(items, [read_id(item) for item in items])
     assert [row["outcome"] for row in result["outcomes"].values()] == ["rotated"] * len(items)
-    assert len(site.host.calls) == calls
+    assert len(site.host.calls) == 5
+
+
+@pytest.mark.system
+def test_nothing_is_switched_in_the_call_whose_inspection_differs_from_the_prediction(site):
+    site.provision(site.mail)
+    old_id = read_id(site.mail)
+    in_use = []
+
+    def mispredict(_step, relay):
+        in_use.append(read_id(site.mail))
+        if relay["deferred"]:
+            relay["deferred"][-1]["expected"]["results"][0]["obstacle"] = "something else"
+        return relay
+
+    site.host.on_relay = mispredict
+    assert not site.rotate([site.mail], [old_id]).get("failed")
+    assert in_use[4] == old_id
+    site.assert_mail_is_rotated(old_id)
+
+
+@pytest.mark.full
+def test_a_deferred_csr_that_cannot_be_written_stops_only_its_key(site):
+    items = [site.mail, site.www]
+    site.provision(*items)
+    old_ids = [read_id(item) for item in items]
+
+    def obstruct(_step, relay):
+        if relay["deferred"]:
+            Path(site.www["request"]["path"] + ".next").write_text("something else")
+        return relay
+
+    site.host.on_relay = obstruct
+    site.rotate(items, old_ids)
+    assert read_id(site.www) == old_ids[1]
+    site.assert_mail_is_rotated(old_ids[0])
+
+
+@pytest.mark.full
+def test_a_rotation_that_is_killed_after_any_write_is_completed_by_the_next_run(site):
+    site.provision(site.mail)
+    for number in itertools.count(1):
+        old_id = read_id(site.mail)
+        rotate = partial(site.rotate, [site.mail], [old_id])
+        ending = run_until_step(lambda rotate=rotate: (rotate().get("failed"), len(site.host.calls)), number)
+        assert not rotate().get("failed"), number
+        site.assert_mail_is_rotated(old_id)
+        if not ending.was_killed:
+            break
+    assert ending.value == (None, 5) and number > 20
 
 
 @pytest.mark.system
