@@ -212,7 +212,8 @@ def test_rotate_names_a_mistyped_option_and_passes_a_host_without_keys(fleet):
     fleet.add("typo")[0]["usgae"] = "signature"
     fleet.add("absent", keyops_keys=[{"key": f"{fleet.folder}/gone.key", "state": "absent"}])
     done = fleet.run("keyops.lifecycle.rotate")
-    assert re.findall(r"^fatal: \[(\w+)\].*did you mean usage", done.text, re.MULTILINE) == ["typo"], done.text
+    tasks = done.text.partition("TASK [Record")[0]  # the rest repeats the failure
+    assert re.findall(r"^fatal: \[(\w+)\].*did you mean usage", tasks, re.MULTILINE) == ["typo"], done.text
     assert "caused by" not in done.text and re.search(r"^absent .* failed=0", done.text, re.MULTILINE)
 
 
