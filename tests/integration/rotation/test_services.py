@@ -341,7 +341,7 @@ def test_what_is_unsupported_in_a_keystore_is_named(estate, options, cause):
 
 
 def test_a_keystore_without_a_password_needs_one(estate):
-    with pytest.raises(WrongPassphrase, match="If it has none"):
+    with pytest.raises(WrongPassphrase, match="empty password is unsupported; set one with keytool"):
         estate.provision(export_keystore(estate, password=""))
 
 
