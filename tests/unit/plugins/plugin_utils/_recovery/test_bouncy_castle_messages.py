@@ -17,13 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 
-VECTORS = Path(__file__).resolve().parents[5] / "vectors/bouncy-castle"
+VECTORS = Path(__file__).resolve().parents[4] / "vectors/bouncy-castle"
 SHA256 = der.oid("2.16.840.1.101.3.4.2.1")
 
 
 @pytest.fixture(name="decryptor", scope="module")
 def _decryptor() -> Decryptor:
-    pytest.importorskip("cryptography", minversion="48")
     private_key = key_file.to_cryptography(key_file.load((VECTORS / "recipient.key").read_bytes()))
     return Decryptor("alice", private_key, [ssl.PEM_cert_to_DER_cert((VECTORS / "recipient.pem").read_text())])
 
