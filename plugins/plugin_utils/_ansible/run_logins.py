@@ -18,6 +18,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import json
+import mmap
 import os
 import re
 import secrets
@@ -50,6 +51,16 @@ class RunMemory:
         with tempfile.TemporaryFile(prefix="keyops-logins-") as file:
             self._descriptor = os.dup(file.fileno())
         fcntl.fcntl(self._descriptor, fcntl.F_SETFL, os.O_APPEND)
+        self._lost_note = mmap.mmap(-1, 1)  # the workers share it, and it needs no disk space
+
+    @property
+    def has_lost_note(self) -> bool:
+        """Whether any worker has called ``report_lost_note``."""
+        return bool(self._lost_note[0])
+
+    def report_lost_note(self) -> None:
+        """Tell all workers that a note (run_notes.py) could not be written."""
+        self._lost_note[0] = 1
 
     def close(self) -> None:
         """End the run."""

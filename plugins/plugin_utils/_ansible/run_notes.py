@@ -5,6 +5,7 @@
 """Let the workers of one run tell each other what they have found, so that not each of them searches all hosts.
 
 A note lasts for the whole run, and so may be outdated. Its reader verifies it, or names the play in its topic.
+If a note cannot be written, all notes count as absent from then on, so that their readers search all hosts.
 """
 
 from __future__ import annotations
@@ -18,13 +19,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import r
 
 def add(topic: str, text: str) -> None:
     """Note a text under a topic, which must not be a secret."""
-    run_logins.get_memory().change(_hash(topic), _encode(text).hex(), True)
+    memory = run_logins.get_memory()
+    try:
+        memory.change(_hash(topic), _encode(text).hex(), True)
+    except OSError:  # a full disk must not cost a task its result
+        memory.report_lost_note()
 
 
 def read(topic: str) -> set[str]:
     """Return the texts under a topic."""
+    memory = run_logins.get_memory()
+    if memory.has_lost_note:
+        return set()
     texts = set()
-    for member in run_logins.get_memory().read(_hash(topic)):
+    for member in memory.read(_hash(topic)):
         try:
             texts.add(bytes.fromhex(member).decode("utf-8", "surrogatepass"))
         except ValueError:  # its writer was killed
