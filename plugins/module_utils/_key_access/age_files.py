@@ -85,8 +85,9 @@ class IdentityFile:
 
     def add(self, first: Sequence[PrivateKey], last: Sequence[PrivateKey], protection: safe_files.Protection) -> None:
         """Write the file with further identities at its top and its end; raise FileError if it has changed."""
-        if self.unsupported_in_use:
-            first, last = [], [*first, *last]
+        if self.unsupported_in_use:  # it must stay at the top
+            last = [*first, *last]
+            first = []
         content = self.file.content if self.file else b""
         for key in reversed(first):
             content = age.add_identity(content, key, first=True)

@@ -9,8 +9,8 @@
 2. A key that has no owner but its host belongs to the owner of the item at its location.
 3. A key belongs to the person whom all certificates in its archive identify, even if they have expired. Only a host
    that has the key can add certificates there.
-4. Whoever owns its key, a personal certificate for the owner's address is selected. That selects no other certificate
-   of the key, because a host can forge such a certificate for any public key.
+4. A personal certificate for the owner's address is selected, even if its key has another owner. That selects no other
+   certificate of the key, because a host can forge such a certificate for any public key.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the archived keys of a person who has left in that person's history, whoever their items name now.
+"""Keep the archived keys of a person who has left in that person's history, even if their items name a new owner.
 
 An item describes a location, and a workstation's locations pass to its next user. An archive under that user's name
 would release the former owner's key with every request for the new owner's keys. Without a recorded departure, the

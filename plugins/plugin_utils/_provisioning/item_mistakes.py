@@ -113,7 +113,7 @@ def _may_use_stored_csr(item: csr.KeyItem, usage: str) -> bool:
 
 
 def _predict_csr(item: csr.KeyItem, usage: str | None, algorithm: str | None) -> csr.KeyItem | csr.Row:
-    """Return what the policy can judge of a valid item's CSR. private_key has the algorithm judged."""
+    """Return the parts of a valid item's CSR that the policy can evaluate. private_key checks the algorithm."""
     if not usage or _may_use_stored_csr(item, usage):
         return item
     # Not at the top: loading X.509 support takes about 50 ms.
