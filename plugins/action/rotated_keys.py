@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
@@ -126,6 +126,7 @@ class ActionModule(LifecycleAction):
             batch=self._variables.get("ansible_play_batch", ()),
             read_result=lambda host: read_registered(host, self._variables, _RESULT, {}),
             scope=self._name_scope(),
+            play=run_notes.name_play(self._variables),
         )
         return rotated_keys.run(task, peers)
 
@@ -160,5 +161,12 @@ class ActionModule(LifecycleAction):
         if self._has_later_batches():
             return False
         others = [name for name in variables["ansible_play_hosts"] if name != variables["inventory_hostname"]]
-        hosts = iterate_host_variables(others, variables)
-        return all(_RESULT in own or "keyops_keys" not in own for _name, _variables, own in hosts)
+        others.reverse()  # the last host usually answers last, so its note serves all others
+        return run_notes.find_host("no rotation result", others, self._find_unanswered) is None
+
+    def _find_unanswered(self, hosts: Sequence[str]) -> str | None:
+        """Return the first of these hosts that has keys, but no result."""
+        for name, _variables, own in iterate_host_variables(hosts, self._variables):
+            if _RESULT not in own and "keyops_keys" in own:
+                return name
+        return None

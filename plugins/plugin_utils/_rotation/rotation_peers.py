@@ -5,6 +5,7 @@
 """Compare a host with the other hosts of its play, to find mistyped names and copies of keys that are not archived.
 
 Each host notes its key IDs for the run (run_notes.py), so that another host reads only the results that concern it.
+A mistyped name concerns all hosts, so the first host that finds one notes it for the others.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ class Peers:
         batch: The hosts that run this task now, and have not failed.
         read_result: Returns a host's latest result of rotated_keys; empty if it has none.
         scope: A name that only the hosts of this play with the same vault share; empty if there is none.
+        play: A name that all hosts of this play share; empty outside a play.
     """
 
     names: Sequence[str] = ()
@@ -45,6 +47,7 @@ class Peers:
     batch: Collection[str] = ()
     read_result: Callable[[str], Mapping[str, Any]] = lambda _host: {}
     scope: str = ""
+    play: str = ""
 
     @property
     def exist(self) -> bool:
@@ -74,19 +77,20 @@ def require_known_paths(only: Collection[str], declared: Collection[str], peers:
     def find_declaring(text: str, hosts: Sequence[str]) -> str | None:
         return next((host for host in hosts if spellings.choose(text, read_keys(host))), None)
 
-    missing = {
-        text
-        for text in only
-        if not spellings.choose(text, declared)
-        and not run_notes.find_host(f"location {text}", peers.names, partial(find_declaring, text))
-    }
-    if not missing:
-        return
-    known = set(declared).union(*map(read_keys, peers.names))
-    raise OptionError(
-        f"keyops_rotate_only: keyops_keys has no key file {', '.join(list_unknown(sorted(missing), known))}. Give the "
-        "paths exactly as in keyops_keys."
-    )
+    def describe_unknown(text: str) -> list[str]:
+        if run_notes.find_host(f"location {text}", peers.names, partial(find_declaring, text)):
+            return []
+        return list_unknown([text], set(declared).union(*map(read_keys, peers.names)))
+
+    unknown = []
+    for text in sorted(set(only)):
+        if not spellings.choose(text, declared):
+            unknown += _search_unless_noted(peers.scope, f"location {text}", partial(describe_unknown, text))
+    if unknown:
+        raise OptionError(
+            f"keyops_rotate_only: keyops_keys has no key file {', '.join(unknown)}. Give the paths exactly as in "
+            "keyops_keys."
+        )
 
 
 def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Iterable[str], peers: Peers) -> None:
@@ -98,17 +102,39 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
             if key_id in known:
                 break
             known.update(_list_known_ids(peers.read_result(host)))
-    if known.issuperset(is_known_by_id) or not peers.have_all_answered():
+    if peers.has_later_batches:
         return
 
-    for host in peers.names:
-        known.update(_list_known_ids(peers.read_result(host)))
-    unknown = list_unknown(is_known_by_id, known)
+    @cache
+    def list_all_known() -> set[str]:
+        return known.union(*(_list_known_ids(peers.read_result(host)) for host in peers.names))
+
+    def describe_unknown(key_id: str) -> list[str]:
+        return list_unknown([key_id], list_all_known()) if peers.have_all_answered() else []
+
+    unknown = []
+    for key_id in is_known_by_id:
+        if key_id not in known:
+            unknown += _search_unless_noted(peers.play, f"key {key_id}", partial(describe_unknown, key_id))
     if unknown:
         raise OptionError(
             f"keyops_rotate_key_ids: neither a host of this play nor the vault has the key {', '.join(unknown)}. "
             f"{offer('Correct the ID, or make sure that the run reaches the host of that key', 'correct')}."
         )
+
+
+def _search_unless_noted(scope: str, name: str, describe_unknown: Callable[[], list[str]]) -> list[str]:
+    """Return the description of a name that no host knows, or nothing. The hosts of a scope share a description."""
+    if not scope:
+        return describe_unknown()
+    topic = f"unknown {scope} {name}"
+    noted = run_notes.read(topic)
+    if noted:
+        return [min(noted)]
+    descriptions = describe_unknown()
+    for description in descriptions:
+        run_notes.add(topic, description)
+    return descriptions
 
 
 def find_sharers(key_ids: Collection[str], peers: Peers) -> dict[str, Sharers]:
