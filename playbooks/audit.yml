@@ -23,6 +23,8 @@
     - name: Report
       ansible.builtin.import_role:
         name: keyops.lifecycle.report
+      vars:
+        __keyops_has_warned_of_inventory: true
 
     - name: Show the findings
       ansible.builtin.debug:

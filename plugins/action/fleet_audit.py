@@ -44,15 +44,16 @@ class ActionModule(LifecycleAction):
             raise OptionError("gathered, gathered_as: specify exactly one of them")
         if name is None:
             return params["gathered"] or {}
-        batch = self._variables.get("ansible_play_batch", ())
-        late = [host for host in batch if read_registered(host, self._variables, name) is None]
+        results = {}
+        for host in self._variables["ansible_play_hosts_all"]:
+            results[host] = read_registered(host, self._variables, name)
+        late = [host for host in self._variables.get("ansible_play_batch", ()) if results[host] is None]
         if late and self._lets_hosts_run_ahead():
             raise OptionError(
                 f"gathered_as: {late[0]} has not answered yet, and the play's strategy does not wait for it; set "
                 "'strategy: linear' on the play that audits"
             )
-        hosts = self._variables["ansible_play_hosts_all"]
-        return {host: read_registered(host, self._variables, name, {}) for host in hosts}
+        return {host: result or {} for host, result in results.items()}
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         hidden: dict[str, object] = {name: {} for name in _NOT_SHOWN if isinstance(options.get(name), dict)}

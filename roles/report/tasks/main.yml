@@ -31,4 +31,4 @@
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true
-  when: not (keyops_strict | bool)
+  when: __keyops_has_warned_of_inventory is undefined and not (keyops_strict | bool)
