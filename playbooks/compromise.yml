@@ -56,6 +56,15 @@
   gather_facts: false
   ignore_unreachable: true
   tasks:
+    - name: Note the hosts within the limit
+      ansible.builtin.set_fact:
+        __keyops_fleet_within_limit: "{{ ansible_play_hosts_all }}"
+      vars:
+        ansible_become: false  # its settings may use variables that only the hosts have
+      delegate_to: localhost
+      delegate_facts: true
+      run_once: true
+
     - name: Search the trusted hosts
       ansible.builtin.import_role:
         name: keyops.lifecycle.audit

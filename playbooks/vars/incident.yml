@@ -10,7 +10,7 @@ __keyops_officer_vault: >-
      else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
 # Only the issuers are flattened: on the keys, that filter would evaluate every option, and fail for a passphrase that this operator lacks.
 __keyops_all_issuers: >-
-  {{ (groups['all'] | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
-      + groups['all'] | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select
+  {{ (__keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
+      + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select
         | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1))
      | select | unique }}

@@ -5,4 +5,5 @@
 # Hosts that stand for the whole inventory. A playbook that loads this file starts with tasks/sample_hosts.yml, because the
 # samples of an earlier playbook may be out of date. A "when" on the user's import may skip that task for some hosts.
 __keyops_samples: >-
-  {{ __keyops_sampled.samples | default({'inventory_dir': groups['all'], 'recovery_groups': groups['all'], 'vault': groups['all']}) }}
+  {{ __keyops_sampled.samples
+     | default({'inventory_dir': groups['all'], 'issuers': groups['all'], 'recovery_groups': groups['all'], 'vault': groups['all'], 'without_keys': []}) }}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, host_samples
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -29,11 +29,26 @@ class ActionModule(LifecycleAction):
     vault_required = True
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        without_keys = self._list_hosts_without_keys(task.host)
+
         def read_declared(host: str) -> object:
             """Return the keys that a host declares for the task's vault."""
-            return [] if task.uses_other_vault(host) else self._read_declared(host)
+            if host in without_keys or task.uses_other_vault(host):
+                return []
+            return self._read_declared(host)
 
         return run(task, read_declared)
+
+    def _list_hosts_without_keys(self, own_host: str) -> set[str]:
+        """Return the hosts of which the playbook already knows that they declare no keys."""
+        samples = evaluate(self._templar, self._variables, host_samples.VARIABLE)
+        if not samples:
+            return set()
+        hosts = set(samples["without_keys"])
+        has_own_keys = own_host in self._variables["groups"]["all"] and own_host not in hosts
+        if self._variables.get("keyops_keys") and not has_own_keys:
+            return set()  # the play may declare keys for all hosts
+        return hosts
 
     def _read_declared(self, host: str) -> object:
         """Return the value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""

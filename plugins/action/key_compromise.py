@@ -26,6 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
+#: The variable in which the playbook has the hosts of ``fleet`` that --limit includes.
+_WITHIN_LIMIT = "__keyops_fleet_within_limit"
+
 
 class ActionModule(LifecycleAction):
     """Ban compromised keys and report the remaining steps."""
@@ -50,11 +53,12 @@ class ActionModule(LifecycleAction):
             raise OptionError("found, found_as: specify only one of them")
 
         given = set(task.params["fleet"])
-        known = {*task.hosts, "localhost"}
+        outside_limit = given.difference(self._variables.get(_WITHIN_LIMIT, given))  # they have registered nothing
+        hosts_to_read = {*task.hosts, "localhost"} - outside_limit
         fleet = []
         found = {}
         for host in given.union(task.hosts):
-            variables = read_host_variables(host, self._variables) if host in known else {}
+            variables = read_host_variables(host, self._variables) if host in hosts_to_read else {}
             # A host with keys counts as not searched when the operator leaves it out.
             if host in given or (host != "localhost" and "keyops_keys" in variables):
                 fleet.append(host)

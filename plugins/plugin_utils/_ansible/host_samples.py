@@ -17,10 +17,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import d
 
 #: A playbook sets this variable on the task of inventory_check that returns the samples.
 REQUEST = "__keyops_takes_samples"
+#: The variable in which a playbook has the samples.
+VARIABLE = "__keyops_samples"
 
+#: Stands for the part of keyops_keys that names issuers, since the rest usually differs between hosts.
+_ISSUERS_OF_KEYS = "issuers of keys"
 #: The variables that each sample covers.
 _SAMPLES = {
     "inventory_dir": ("inventory_dir",),
+    "issuers": ("keyops_issuer", _ISSUERS_OF_KEYS),
     "recovery_groups": ("keyops_recovery_groups",),
     "vault": (duty_logins.VARIABLE, *duty_logins.SEPARATE_VARIABLES.values()),
 }
@@ -36,14 +41,31 @@ _GROUPS = "groups"
 
 
 def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[str]]:
-    """Return each sample's hosts in their given order, from each host's name and unevaluated variables."""
+    """Return each sample's hosts in their given order, from each host's name and unevaluated variables.
+
+    The additional member ``without_keys`` has all hosts that declare no keys.
+    """
     samples: dict[str, dict[Hashable, str]] = {name: {} for name in _SAMPLES}
-    for host, variables in hosts:
+    without_keys = []
+    for host, written in hosts:
+        keys = written.get("keyops_keys")
+        if not keys:
+            without_keys.append(host)
+        variables = {**written, _ISSUERS_OF_KEYS: _reduce_to_issuers(keys)}
         for name, covered in _SAMPLES.items():
             definition = _Definition(variables, covered)
             identity = frozenset(definition.written.items()) if definition.is_complete else host
             samples[name].setdefault(identity, host)
-    return {name: list(sample.values()) for name, sample in samples.items()}
+    hosts_by_sample = {name: list(sample.values()) for name, sample in samples.items()}
+    return {**hosts_by_sample, "without_keys": without_keys}
+
+
+def _reduce_to_issuers(keys: object) -> object:
+    """Return the issuers in an unevaluated ``keyops_keys``. A template stays whole, because it may yield some."""
+    if not isinstance(keys, list):
+        return keys
+    issuers = [item.get("issuer") if isinstance(item, Mapping) else item for item in keys]
+    return [issuer for issuer in issuers if issuer is not None]
 
 
 class _Definition:

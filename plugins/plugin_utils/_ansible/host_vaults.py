@@ -12,11 +12,16 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, named_hosts, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    duty_logins,
+    host_samples,
+    named_hosts,
+    run_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     read_host_variables,
@@ -26,8 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 #: The variable that names the host whose vault the playbooks on the controller use.
 SELECTOR = "keyops_vault_of"
-#: The variable in which a playbook has the result of host_samples.py.
-_SAMPLES = "__keyops_samples"
 _LOCATING_OPTIONS = ("backend", "path", "url", "mount", "namespace")
 
 #: Equal for all spellings of a vault's path or URL.
@@ -66,7 +69,11 @@ class HostVaults:
 
     def uses_other_vault(self, host: str) -> bool:
         """Return whether a host of the inventory is known to use a different vault than the task."""
-        if not self._options or self._read(host) in (None, self.location):
+        if not self._options:
+            return False
+        if len(self._sample) == 1 and not named_hosts.is_controller(host):
+            host = self._sample[0]  # it stands for all hosts
+        if self._read(host) in (None, self.location):
             return False
         return self._is_from_inventory
 
@@ -97,7 +104,7 @@ class HostVaults:
         answers = run_notes.read(topic) if play else set()
         if answers:
             return answers == {"yes"}
-        is_only = not any(map(self.uses_other_vault, self._list_hosts()))
+        is_only = not any(map(self.uses_other_vault, self._sample))
         run_notes.add(topic, "yes" if is_only else "no")
         return is_only
 
@@ -109,12 +116,13 @@ class HostVaults:
     @functools.cached_property
     def _is_from_inventory(self) -> bool:
         """Whether the task's vault is the inventory's. Otherwise the play has set it, perhaps for all hosts."""
-        hosts = self._list_hosts() if named_hosts.is_controller(self._host) else [self._host]
+        hosts = self._sample if named_hosts.is_controller(self._host) else [self._host]
         return any(self._read(host) == self.location for host in hosts)
 
-    def _list_hosts(self) -> Iterable[str]:
-        """Return hosts that together have all vaults of the inventory: the playbook's sample, or else all hosts."""
-        samples = evaluate(self._templar, self._variables, _SAMPLES)
+    @functools.cached_property
+    def _sample(self) -> Sequence[str]:
+        """Hosts that together have all vaults of the inventory: the playbook's sample, or else all hosts."""
+        samples = evaluate(self._templar, self._variables, host_samples.VARIABLE)
         return samples["vault"] if samples else self._variables["groups"]["all"]
 
     def _read(self, host: str) -> Location | None:

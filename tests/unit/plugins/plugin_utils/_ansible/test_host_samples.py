@@ -60,6 +60,28 @@ def test_the_sample_of_the_vault_covers_the_separate_logins() -> None:
     hosts = {"one": {}, "two": {}, "three": {"keyops_officer_vault": {"token": "a"}}}
     assert host_samples.select(hosts.items()) == {
         "inventory_dir": ["one"],
+        "issuers": ["one"],
         "recovery_groups": ["one"],
         "vault": ["one", "three"],
+        "without_keys": ["one", "two", "three"],
     }
+
+
+@pytest.mark.parametrize(
+    ("third", "expected"),
+    [
+        ({"keyops_keys": [{"key": "/other"}, {"key": "/{{ name }}", "issuer": "{{ ca }}"}]}, ["one"]),
+        ({"keyops_keys": [{"key": "/a", "issuer": {"kind": "acme"}}]}, ["one", "three"]),
+        ({"keyops_keys": [{"key": "/a", "issuer": "{{ ca }}"}, "{{ more }}"]}, ["one", "three"]),
+        ({"keyops_keys": "{{ more }}"}, ["one", "three"]),
+        ({"keyops_issuer": {"kind": "acme"}}, ["one", "three"]),
+        ({"ca": {"kind": "acme"}}, ["one", "three"]),
+    ],
+)
+def test_the_sample_of_issuers_ignores_the_other_options_of_keys(third: dict, expected: list[str]) -> None:
+    hosts = {}
+    for name in ("one", "two", "three"):
+        hosts[name] = {"name": name, "ca": {}, "keyops_keys": [{"key": f"/{name}", "issuer": "{{ ca }}"}]}
+    hosts["three"].update(third)
+    samples = host_samples.select(hosts.items())
+    assert (samples["issuers"], samples["without_keys"]) == (expected, [])
