@@ -118,6 +118,11 @@ def prepare(_fleet, _hosts):
     return Run("prepare")
 
 
+def adopt(fleet, hosts):
+    provide(fleet, hosts)
+    return Run("adopt", {"keyops_adopt_dir": f"{fleet.directory}/adopted"})
+
+
 #: These read no variable of a host outside the limit.
 ON_HOSTS = [
     rotate_unarchived,
@@ -134,6 +139,7 @@ ON_HOSTS = [
     archive,
     deliver,
     prepare,
+    adopt,
 ]
 
 
@@ -201,6 +207,25 @@ def test_a_copy_of_an_unarchived_key_is_found_and_mistyped_names_are_refused(tmp
 
 @pytest.mark.full
 @pytest.mark.system
+@pytest.mark.parametrize(
+    ("variable", "mistyped"), [("keyops_rotate_only", "/x.key"), ("keyops_rotate_key_ids", "0" * 64)]
+)
+def test_refusing_a_mistyped_name_has_linear_cost(tmp_path: Path, variable: str, mistyped: str) -> None:
+    costs = []
+    for size in (3, 6):
+        fleet = create_fleet(tmp_path, size)
+        provide(fleet, fleet.names)
+        cost = fleet.measure(Run("rotate", {variable: [mistyped]}))
+        refused = {failure["host"] for failure in cost.outcome.failures if mistyped in failure["msg"]}
+        assert refused == {"ca", *fleet.names}
+        costs.append(cost)
+    small, large = costs
+    assert large.reads["host1"] <= small.reads["host1"]
+    assert large.reads.total() <= 2 * small.reads.total()
+
+
+@pytest.mark.full
+@pytest.mark.system
 def test_the_next_run_compares_a_new_revocation_with_the_records(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 2)
     run = rotate_after_revocations(fleet, fleet.names)
@@ -239,9 +264,13 @@ def retire_host(fleet, hosts):
     return Run("retire_host", {"keyops_host": hosts[-1], "keyops_reason": "a test"})
 
 
+def check_vault(_fleet, _hosts):
+    return Run("check_vault")
+
+
 @pytest.mark.full
 @pytest.mark.system
-@pytest.mark.parametrize("scenario", [status, audit, audit_and_fix, compromise, retire_host])
+@pytest.mark.parametrize("scenario", [status, audit, audit_and_fix, compromise, retire_host, check_vault])
 def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario: Scenario) -> None:
     costs = []
     for size in (4, 8):
@@ -251,6 +280,22 @@ def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario
     assert large.reads["host1"] == small.reads["host1"]
     assert large.reads.total() <= 2 * small.reads.total()
     assert large.vault <= 2.3 * small.vault
+
+
+@pytest.mark.full
+@pytest.mark.system
+@pytest.mark.parametrize("is_gone", [False, True])
+def test_retiring_one_more_host_reads_no_more_variables_in_a_larger_fleet(tmp_path: Path, is_gone: bool) -> None:
+    """The vault's work is not compared, because the tasks of each retiring host read the whole vault."""
+    costs = []
+    for size in (3, 6):
+        fleet = create_fleet(tmp_path, size)
+        hosts = fleet.names[size // 3 :]
+        variables = {**retire_host(fleet, hosts).variables, "keyops_host": hosts, "keyops_host_is_gone": is_gone}
+        costs.append(measure(fleet, Run("retire_host", variables)))
+    small, large = costs
+    assert large.reads[fleet.names[-1]] <= small.reads["host2"]
+    assert large.reads.total() <= 2 * small.reads.total()
 
 
 @pytest.mark.full(except_first=1)
@@ -263,6 +308,23 @@ def test_a_host_outside_the_limit_is_read_once(tmp_path: Path, scenario: Scenari
         variables["keyops_vault"] = vault
     cost = measure(fleet, replace(scenario(fleet, ["host0"]), limit="host0,localhost"))
     assert [cost.reads[host] for host in fleet.names[1:]] == [1] * 5
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_compromise_reads_a_host_outside_the_limit_once(tmp_path: Path) -> None:
+    fleet = create_fleet(tmp_path, 6)
+    run = compromise(fleet, fleet.names)
+    cost = measure(fleet, replace(run, limit=f"{fleet.names[-1]},localhost"))
+    assert "host1" in cost.outcome.screen  # it has not been searched
+    assert [cost.reads[host] for host in fleet.names[1:-1]] == [1] * 4  # host0 stands for their issuers
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_the_reads_of_an_audited_host_are_limited(tmp_path: Path) -> None:
+    fleet = create_fleet(tmp_path, 2)
+    assert measure(fleet, audit(fleet, fleet.names)).reads["host1"] <= 10
 
 
 @pytest.mark.full
