@@ -10,7 +10,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules.key_archive import ARG
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run_by_store
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run
 
 
 class ActionModule(LifecycleAction):
@@ -18,7 +18,7 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.ARCHIVING,))
-    process = staticmethod(run_by_store)
+    process = staticmethod(run)
     vault_guard = VaultGuard
     vault_required = True
     may_make_vault = True

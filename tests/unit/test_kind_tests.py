@@ -93,8 +93,8 @@ ALLOWED = {
     "plugin_utils/_audit/location_findings.py": "a finding for each identity that is missing from its file",
     "plugin_utils/_incidents/retiring_keys.py": "the results name an identity, and no undeclared keystore",
     "plugin_utils/_report/report_page.html.j2": "the report's column Protection",
-    "plugin_utils/_tasks/key_archive.py": "the result recipients",
-    "plugin_utils/_tasks/key_rotation.py": "shows the recipient of a new identity",
+    "plugin_utils/_operations/archiving.py": "the result recipients",
+    "plugin_utils/_rotation/switching.py": "shows the recipient of a new identity",
 }
 
 

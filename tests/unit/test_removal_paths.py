@@ -344,7 +344,7 @@ def test_only_removal_check_supplies_the_confirmation():
     for file, source in _read_sources().items():
         if re.search(r"(call|send)\(\s*(\"confirmed\"|(\w+\.)*CONFIRMED\b)", source):
             senders.add(file)
-    controller = "plugin_utils/_tasks/private_key.py"
+    controller = "plugin_utils/_operations/generation.py"
     assert senders == {controller}
 
     assigned = []

@@ -111,11 +111,13 @@ class WriteDraftsRequest(WriteIfConfirmedRequest):
     csrs: dict[str, str]
 
 
+_MODULE = "csr"
 #: Write the CSRs, relying on the host's receipts.
-WRITE: Step[None, None, Row] = Step(None)
+WRITE: Step[None, None, Row] = Step(None, _MODULE)
 #: Write the CSRs unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
-WRITE_IF_CONFIRMED: Step[WriteIfConfirmedRequest | None, WriteIfConfirmedReply | None, Row] = Step("ask")
+WRITE_IF_CONFIRMED: Step[WriteIfConfirmedRequest | None, WriteIfConfirmedReply | None, Row] = Step("ask", _MODULE)
 #: In check mode, predict ``WRITE``. If all new CSRs are the first ones of key files, also return them as drafts.
-DRAFT: Step[DraftRequest, DraftReply | None, Row] = Step("draft")
+DRAFT: Step[DraftRequest, DraftReply | None, Row] = Step("draft", _MODULE)
 #: Write the drafts. It fails if an archive is unconfirmed, or if they are no longer the CSRs to write.
-WRITE_DRAFTS: Step[WriteDraftsRequest, None, Row] = Step("write_drafts")
+WRITE_DRAFTS: Step[WriteDraftsRequest, None, Row] = Step("write_drafts", _MODULE)
+STEPS = (WRITE, WRITE_IF_CONFIRMED, DRAFT, WRITE_DRAFTS)

@@ -39,16 +39,21 @@ class OtherKeyItem(ExistingKeyItem):
     rotation_dir: str | None
 
 
-class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
+class ArchiveSettings(RecoveryGroupOptions):
+    """The options with which the controller archives keys, for any module."""
+
+    key_owner: str
+    on_refusal: str
+
+
+class Options(ArchiveSettings, StateDirOptions, PolicyOptions):
     """The module's options."""
 
     keys: list[KeyItem]
-    key_owner: str
     predecessors: bool
     other_keys: list[OtherKeyItem]
     search: list[str]
     authorized_keys: list[str]
-    on_refusal: str
 
 
 class Row(TypedDict):
@@ -193,7 +198,9 @@ class ReceiptRequest(TypedDict):
     receipts: list[RelayedReceipt]
 
 
-FACTS: Step[FactsRequest, FactsReply, FactsRow] = Step("facts")
-SEAL: Step[SealRequest, SealReply, None] = Step("seal")
-PROVE: Step[ProveRequest, ProveReply, None] = Step("prove")
-RECEIPT: Step[ReceiptRequest, None, None] = Step("receipt")
+_MODULE = "key_archive"
+FACTS: Step[FactsRequest, FactsReply, FactsRow] = Step("facts", _MODULE)
+SEAL: Step[SealRequest, SealReply, None] = Step("seal", _MODULE)
+PROVE: Step[ProveRequest, ProveReply, None] = Step("prove", _MODULE)
+RECEIPT: Step[ReceiptRequest, None, None] = Step("receipt", _MODULE)
+STEPS = (FACTS, SEAL, PROVE, RECEIPT)

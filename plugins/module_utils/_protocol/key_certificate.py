@@ -224,7 +224,14 @@ class Row(CertificateSummary):
     error: ErrorRow | None
 
 
-class WaitingRow(Row):
+class _WaitingInPass(TypedDict, total=False):
+    #: The key's location in ``keyops_keys``, if ``key`` is that of its successor or of a staged file.
+    declared_key: str | None
+    #: The number of declared CAs to certify first.
+    round: int
+
+
+class WaitingRow(Row, _WaitingInPass):
     """An item of the return value ``waiting``."""
 
     batch: str
@@ -232,9 +239,11 @@ class WaitingRow(Row):
     is_renewal: bool
 
 
-INSPECT: Step[None, None, InspectionRow] = Step("look")
-PROVE: Step[list[ProofRequest], None, ProofRow] = Step("prove")
-SELF_SIGN: Step[list[SelfSigningRequest], None, SelfSigningRow] = Step("self_sign")
-WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write")
-PUBLISH: Step[ChallengeRequest, None, None] = Step("publish")
-WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw")
+_MODULE = "key_certificate"
+INSPECT: Step[None, None, InspectionRow] = Step("look", _MODULE)
+PROVE: Step[list[ProofRequest], None, ProofRow] = Step("prove", _MODULE)
+SELF_SIGN: Step[list[SelfSigningRequest], None, SelfSigningRow] = Step("self_sign", _MODULE)
+WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write", _MODULE)
+PUBLISH: Step[ChallengeRequest, None, None] = Step("publish", _MODULE)
+WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw", _MODULE)
+STEPS = (INSPECT, PROVE, SELF_SIGN, WRITE, PUBLISH, WITHDRAW)

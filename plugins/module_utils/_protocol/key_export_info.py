@@ -32,4 +32,4 @@ class Row(TypedDict):
     key_id: str | None
 
 
-DEFAULT: Step[None, None, Row] = Step(None)
+DEFAULT: Step[None, None, Row] = Step(None, "key_export_info")

@@ -199,7 +199,8 @@ class Row(TypedDict):
     old: str | None
 
 
-INSPECT: Step[None, InspectionReply, InspectionRow] = Step("look")
-AGREE: Step[SwitchRequest, None, Row] = Step("agree")
-SWITCH: Step[SwitchRequest, None, Row] = Step("switch")
-ANNOUNCED: Step[AnnouncedRequest, None, Row] = Step("announced")
+_MODULE = "key_rotation"
+INSPECT: Step[None, InspectionReply, InspectionRow] = Step("look", _MODULE)
+AGREE: Step[SwitchRequest, None, Row] = Step("agree", _MODULE)
+SWITCH: Step[SwitchRequest, None, Row] = Step("switch", _MODULE)
+ANNOUNCED: Step[AnnouncedRequest, None, Row] = Step("announced", _MODULE)

@@ -124,7 +124,7 @@ class ConfirmationRow(TypedDict):
     obstacle: str | None
 
 
-UPDATE: Step[None, UpdateReply, Row] = Step(None)
+UPDATE: Step[None, UpdateReply, Row] = Step(None, "key_services")
 ATTEMPT: Step[AttemptRequest, AttemptReply, None] = Step("attempt")
 #: The request is by key reference.
 CONFIRM: Step[dict[str, Confirmation], None, ConfirmationRow] = Step("confirm")

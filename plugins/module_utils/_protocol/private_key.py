@@ -136,7 +136,9 @@ class ProveReply(TypedDict):
     proofs: dict[str, str]
 
 
-PROVISION: Step[ProvisionRequest | None, ProvisionReply | None, Row] = Step(None)
-CONFIRMED: Step[ProvisionRequest, ProvisionReply | None, Row] = Step("confirmed")
+_MODULE = "private_key"
+PROVISION: Step[ProvisionRequest | None, ProvisionReply | None, Row] = Step(None, _MODULE)
+CONFIRMED: Step[ProvisionRequest, ProvisionReply | None, Row] = Step("confirmed", _MODULE)
 #: Changes nothing.
-PROVE: Step[ProveRequest, ProveReply, None] = Step("prove")
+PROVE: Step[ProveRequest, ProveReply, None] = Step("prove", _MODULE)
+STEPS = (PROVISION, CONFIRMED, PROVE)

@@ -15,18 +15,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
     key_services,
     private_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    Diff,
     ErrorRow,
     PolicyOptions,
-    RecoveryGroupOptions,
     StateDirOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions, Volume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
-class Options(DiskOptions, RecoveryGroupOptions, StateDirOptions, PolicyOptions):
+class Options(DiskOptions, key_archive.ArchiveSettings, StateDirOptions, PolicyOptions):
     """The module's options. The action converts ``keys``, ``issuer`` and ``notifies`` into the five lists."""
 
     generate: list[private_key.KeyItem]
@@ -34,38 +33,14 @@ class Options(DiskOptions, RecoveryGroupOptions, StateDirOptions, PolicyOptions)
     request: list[csr.KeyItem]
     certify: list[key_certificate.KeyItem]
     serve: list[key_services.KeyItem]
-    key_owner: str
     predecessors: bool
     other_keys: list[key_archive.OtherKeyItem]
     search: list[str]
     authorized_keys: list[str]
-    on_refusal: str
     keys: list[dict[str, Any]] | None
     issuer: dict[str, Any] | None
     notifies: bool
     ahead: str
-
-
-class ModuleStep(TypedDict):
-    """One step of another module; ``predict`` runs it in check mode."""
-
-    module: str
-    step: str | None
-    relay: object
-    predict: bool
-
-
-class ModuleReply(TypedDict, total=False):
-    """The return values of one step, including its relay, or the step's failure."""
-
-    changed: bool
-    results: list[Any]
-    relay: object
-    diff: list[Diff]
-    warnings: list[str]
-    failed: bool
-    msg: str
-    error_class: str
 
 
 class NewKeyCheck(TypedDict):
@@ -90,7 +65,9 @@ class HeldKey(TypedDict):
     has_certificate: bool
 
 
-class _OptionalRequest(TypedDict, total=False):
+class Preparation(TypedDict, total=False):
+    """What the host does before the steps of a batch."""
+
     #: The keys to check before the first step.
     new_keys: list[NewKeyCheck]
     #: By key reference, the certificate files to return.
@@ -101,28 +78,20 @@ class _OptionalRequest(TypedDict, total=False):
     publish: dict[str, str]
 
 
-class BatchRequest(_OptionalRequest):
-    """The steps to run, in order."""
-
-    steps: list[ModuleStep]
+class Request(BatchRequest, Preparation):
+    """The work of one call. Each step gets its keys from the option for its module."""
 
 
-class _OptionalReply(TypedDict, total=False):
-    #: The header of each item of ``disks``.
-    volumes: list[Volume]
+class Reply(BatchReply, total=False):
+    """The outcome of one call."""
+
     #: If there is any, no step has run.
     held: list[HeldKey]
     #: By key reference, the certificate and its chain as PEM, before the first step.
     certificates: dict[str, str]
 
 
-class BatchReply(_OptionalReply):
-    """The replies in the order of the steps, up to the first failure."""
-
-    replies: list[ModuleReply]
-
-
 #: By module name, that module's option ``keys``.
 ItemsByModule = Mapping[str, list[Any]]
 
-BATCH: Step[BatchRequest, BatchReply, None] = Step("steps")
+BATCH: Step[Request, Reply, None] = Step("steps")

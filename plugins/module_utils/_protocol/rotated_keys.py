@@ -1,17 +1,22 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options of rotated_keys, and its one step, which is a batch of other modules' steps."""
+"""Declare the options of rotated_keys, its batch, and its own steps in a batch."""
 
 from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import (
+    BatchReply,
+    BatchRequest,
+    BatchStep,
+    StepReply,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions, Volume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import CriteriaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply, ModuleStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -33,18 +38,12 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     previous: dict[str, Any] | None
 
 
-class KeyStep(ModuleStep):
-    """One step of another module, with that module's options."""
-
-    options: dict[str, Any]
-
-
 class DeferredStep(TypedDict):
     """A step whose outcome the controller has anticipated."""
 
-    step: KeyStep
+    step: BatchStep
     #: The results and the relay that it must return; None if it only has to succeed.
-    expected: ModuleReply | None
+    expected: StepReply | None
 
 
 class WatchedKey(TypedDict):
@@ -58,19 +57,15 @@ class WatchedKey(TypedDict):
     fingerprint: str | None
 
 
-class BatchRequest(TypedDict):
+class Request(BatchRequest):
     """The work of one call."""
 
     watched: list[WatchedKey]
     #: They run first. If one fails or is not as expected, nothing else runs.
     deferred: list[DeferredStep]
-    #: They run in order, up to the first failure.
-    steps: list[KeyStep]
-    #: They run afterwards, change nothing, and do not depend on each other.
-    inspections: list[KeyStep]
 
 
-class BatchReply(TypedDict):
+class Reply(BatchReply):
     """The outcome of one call."""
 
     #: The watched keys that have changed. If there is any, no step has run.
@@ -79,10 +74,6 @@ class BatchReply(TypedDict):
     fingerprints: dict[str, str]
     #: Whether a deferred step has failed, or was not as expected.
     mispredicted: bool
-    replies: list[ModuleReply]
-    inspections: list[ModuleReply]
-    #: The header of each item of ``disks``.
-    volumes: list[Volume]
 
 
 class SuppliedRequest(TypedDict):
@@ -93,10 +84,11 @@ class SuppliedRequest(TypedDict):
     digest: str
 
 
-BATCH: Step[BatchRequest, BatchReply, None] = Step("steps")
-#: The one step that is no other module's. The request has certificate paths by key reference. The reply has, for each
-#: of those keys that exists, its certificates as PEM.
-CERTIFICATES: Step[dict[str, str], dict[str, str], None] = Step("certificates")
+BATCH: Step[Request, Reply, None] = Step("steps")
+_MODULE = "rotated_keys"
+#: The request has certificate paths by key reference. The reply has, for each of those keys that exists, its
+#: certificates as PEM.
+CERTIFICATES: Step[dict[str, str], dict[str, str], None] = Step("certificates", _MODULE)
 #: Both take one key.
-INSTALL_SUPPLIED: Step[SuppliedRequest, None, WriteRow] = Step("install_supplied")
-REMOVE_SUPPLIED: Step[SuppliedRequest, None, None] = Step("remove_supplied")
+INSTALL_SUPPLIED: Step[SuppliedRequest, None, WriteRow] = Step("install_supplied", _MODULE)
+REMOVE_SUPPLIED: Step[SuppliedRequest, None, None] = Step("remove_supplied", _MODULE)

@@ -12,7 +12,7 @@ The types are not checked at run time. The receiver must still validate what it 
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 RequestT = TypeVar("RequestT")
 ReplyT = TypeVar("ReplyT")
@@ -24,8 +24,13 @@ class Step(Generic[RequestT, ReplyT, RowT]):
 
     Attributes:
         name: The value of the internal option ``step``, or None for the module's default step.
+        module: The module that has the step, if other modules run it in their batches (batch.py); otherwise empty.
     """
 
-    def __init__(self, name: str | None) -> None:
+    def __init__(self, name: str | None, module: str = "") -> None:
         """Declare one kind of call to a module on a host; ``name`` selects it, and None is the default call."""
         self.name = name
+        self.module = module
+
+
+AnyStep = Step[Any, Any, Any]

@@ -16,6 +16,12 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import (
+    BatchReply,
+    BatchRequest,
+    BatchStep,
+    StepReply,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem as CsrItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import PossessionOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
@@ -23,10 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     BATCH,
-    BatchReply,
-    ModuleReply,
-    ModuleStep,
     Options,
+    Reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import new_keys
 
@@ -58,10 +62,10 @@ def inspect_disks(items: Sequence[DiskItem]) -> list[Volume]:
     return [headers.inspect(item["device"]) for item in items]
 
 
-def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
+def _run_batch(task: HostTask[Options]) -> FlowResult[Reply, None]:
     """Run the batch of steps that the controller has sent, until one fails, and return their replies."""
     request = task.read_relay(BATCH)
-    batch_reply = BatchReply(replies=[], volumes=inspect_disks(task.params["disks"]))
+    batch_reply = Reply(replies=[], inspections=[], volumes=inspect_disks(task.params["disks"]))
     held = new_keys.find_held(request.get("new_keys", []), task.params, _check_possession)
     if held:
         batch_reply["held"] = held
@@ -72,17 +76,30 @@ def _run_batch(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
     new_keys.create_directories(request.get("directories", []))
     new_keys.publish(request.get("publish", {}))
 
-    changed = bool(request.get("publish"))
     params: Mapping[str, Any] = task.params
+    for step in (*request["steps"], *request["inspections"]):
+        step["options"]["keys"] = params[KEYS_OPTION_BY_MODULE[step["module"]]]
+    changed = run_steps(task, request, batch_reply, load_flow)
+    return FlowResult(changed or bool(request.get("publish")), [], relay=batch_reply)
+
+
+def run_steps(task: HostTask[Any], request: BatchRequest, reply: BatchReply, load: Callable[[BatchStep], Flow]) -> bool:
+    """Run a batch's steps until one fails, and then its inspections. Return whether the host was changed.
+
+    Args:
+        reply: Receives their replies.
+        load: Returns the function that runs a step.
+    """
+    changed = False
     for step in request["steps"]:
-        options = {"keys": params[KEYS_OPTION_BY_MODULE[step["module"]]]}
-        reply = run_step(task, step, options, load_flow(step))
-        batch_reply["replies"].append(reply)
-        if reply.get("failed"):
+        step_reply = run_step(task, step, load(step))
+        reply["replies"].append(step_reply)
+        if step_reply.get("failed"):
             break
-        if reply["changed"] and not step["predict"]:
+        if step_reply["changed"] and not step["predict"]:
             changed = True
-    return FlowResult(changed, [], relay=batch_reply)
+    reply["inspections"] = [run_step(task, step, load(step)) for step in request["inspections"]]
+    return changed
 
 
 def _check_possession(item: CsrItem, options: PossessionOption, key: KeyItem) -> None:
@@ -110,16 +127,17 @@ def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | 
     return texts
 
 
-def run_step(task: HostTask[Any], step: ModuleStep, options: Mapping[str, object], flow: Flow) -> ModuleReply:
-    """Run one step of another module with ``options`` added to the task's, and return its result or failure."""
-    params = {**task.params, "changed_keys": [], "notified": [], **options}  # the first two are for key_services
+def run_step(task: HostTask[Any], step: BatchStep, flow: Flow) -> StepReply:
+    """Run one step of another module with its options added to the task's, and return its result or failure."""
+    # changed_keys and notified are for key_services.
+    params = {**task.params, "changed_keys": [], "notified": [], **step["options"]}
     module_task = HostTask(params, task.check_mode or step["predict"], step["step"], step["relay"])
     try:
         result = flow(module_task)
     except KeyopsError as error:
-        return ModuleReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__)
+        return StepReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__)
 
-    reply = cast(ModuleReply, dict(result.extra))
+    reply = cast(StepReply, dict(result.extra))
     if result.diff:
         reply["diff"] = result.diff
     if result.warnings:
@@ -130,7 +148,7 @@ def run_step(task: HostTask[Any], step: ModuleStep, options: Mapping[str, object
     return reply
 
 
-def load_flow(step: ModuleStep) -> Flow:
+def load_flow(step: BatchStep) -> Flow:
     """Import and return the function that runs a module's step."""
     module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.

@@ -18,8 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_lock
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import provisioned_keys
@@ -34,14 +34,14 @@ def run(task: _Task) -> AnyFlowResult:
     return provisioned_keys.run_disk_step(task)
 
 
-def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
+def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
     """Run the batch that the controller has sent, and return the replies."""
     request = task.read_relay(protocol.BATCH)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     watched = request["watched"]
     is_first_call = not any(key["fingerprint"] for key in watched)
     volumes = provisioned_keys.inspect_disks(task.params["disks"])
-    reply = protocol.BatchReply(
+    reply = protocol.Reply(
         overtaken=[], fingerprints={}, mispredicted=False, replies=[], inspections=[], volumes=volumes
     )
 
@@ -59,23 +59,15 @@ def _run_batch(task: _Task) -> FlowResult[protocol.BatchReply, None]:
             reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
             return FlowResult(True, [], relay=reply, warnings=warnings)
 
-        changed = bool(request["deferred"])
-        for step in request["steps"]:
-            step_reply = _run_step(task, step)
-            reply["replies"].append(step_reply)
-            if step_reply.get("failed"):
-                break
-            if step_reply["changed"] and not step["predict"]:
-                changed = True
-        reply["inspections"] = [_run_step(task, step) for step in request["inspections"]]
+        changed = provisioned_keys.run_steps(task, request, reply, _load_flow)
         if not is_first_call:
             reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
-    return FlowResult(changed, [], relay=reply, warnings=warnings)
+    return FlowResult(changed or bool(request["deferred"]), [], relay=reply, warnings=warnings)
 
 
 def _run_deferred(task: _Task, deferred: protocol.DeferredStep, warnings: list[str]) -> bool:
     """Run a deferred step, and return whether it went as expected. The warnings of an installation are added."""
-    reply = _run_step(task, deferred["step"])
+    reply = provisioned_keys.run_step(task, deferred["step"], _load_flow(deferred["step"]))
     if deferred["step"]["module"] == "key_certificate":
         warnings += reply.get("warnings", ())
     if reply.get("failed"):
@@ -88,11 +80,7 @@ def _compute_fingerprints(watched: Sequence[protocol.WatchedKey], state_dir: str
     return {key["key"]: rotation_lock.compute_fingerprint(key, state_dir) for key in watched}
 
 
-def _run_step(task: _Task, step: protocol.KeyStep) -> ModuleReply:
-    return provisioned_keys.run_step(task, step, step["options"], _load_flow(step))
-
-
-def _load_flow(step: protocol.KeyStep) -> provisioned_keys.Flow:
+def _load_flow(step: BatchStep) -> provisioned_keys.Flow:
     """Import and return the function that runs a module's step."""
     module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any, Generic
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotOnOwnMachine
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import OptionsT_co
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 
@@ -51,9 +53,6 @@ class ControllerTask(Generic[OptionsT_co]):
         playbook_dir: The playbook's directory, in which a CA's files may be.
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
         expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
-        other_locations: If a task runs a module for only some of its keys, the locations of its other keys on tokens.
-        reserved_locations: The declared locations, also of other keys, from which no archived key may move to a copy.
-        ca_obstacles: By the path of its certificate, why a CA that the inventory declares does not exist yet.
     """
 
     params: OptionsT_co = field(repr=False)
@@ -77,9 +76,6 @@ class ControllerTask(Generic[OptionsT_co]):
     playbook_dir: str = ""
     lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
-    other_locations: Sequence[str] = ()
-    reserved_locations: Sequence[str] = ()
-    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
 
     def call(
         self,
@@ -104,6 +100,24 @@ class ControllerTask(Generic[OptionsT_co]):
     def log(self) -> TaskLog:
         """The object with which this task appends events to the vault's event log."""
         return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
+
+    def describe_host(self, connection: HostConnection | None = None) -> ManagedHost:
+        """Return the task's host as operations see it. By default, each of their steps is one call."""
+        return ManagedHost(
+            name=self.host,
+            all_names=self.hosts,
+            connection=connection or HostConnection(self.send),
+            vault=self.vault,
+            log=self.log,
+            policy=self.policy,
+            check_mode=self.check_mode,
+            inventory=self.inventory,
+            playbook_dir=self.playbook_dir,
+            lockstep=self.lockstep,
+            read_shared_keys=self.read_shared_keys,
+            show=self.show,
+            warn=self.warn,
+        )
 
     def require_own_machine(self, module: str) -> None:
         """Raise NotOnOwnMachine unless the task uses ``connection: local``.

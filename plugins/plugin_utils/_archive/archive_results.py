@@ -2,19 +2,47 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build the result of key_archive from its decisions and the records that it wrote."""
+"""Build the outcome of key_archive from its decisions and the records that it wrote."""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
 _MAX_NAMED_KEYS = 5
 _HOW_TO_REPLACE = "To replace a key of keyops_keys, run the playbook rotate with its key ID in keyops_rotate_key_ids"
+
+
+@dataclass(frozen=True)
+class Archived(Outcome[Row]):
+    """The outcome of archiving.
+
+    Attributes:
+        recipients: By the ``key`` of each age identity file, the recipients of its archived identities. It is None
+            without such a file, because the released result then lacks this member.
+    """
+
+    recipients: Mapping[str, list[str]] | None = None
+
+    def merge(self, later: Archived) -> Archived:
+        """Return one outcome for two attempts, without a failure."""
+        recipients = {**(self.recipients or {}), **(later.recipients or {})}
+        return replace(super().merge(later), recipients=recipients or None)
+
+    def build_result(self) -> TaskResult:
+        """Return the return values of key_archive."""
+        result = super().build_result()
+        if self.recipients is not None:
+            result["recipients"] = dict(self.recipients)
+        return result
 
 
 def describe_skipped(refused: list[ArchiveDecision]) -> str:
@@ -43,8 +71,8 @@ def _get_refusal_message(decision: ArchiveDecision) -> str:
     return decision.refusal["message"] if decision.refusal else ""
 
 
-def build_refused_result(decisions: list[ArchiveDecision], refused: list[ArchiveDecision]) -> TaskResult:
-    """Return the result of a task that fails because some keys may not be archived. It gives the reason for each."""
+def build_refused_outcome(decisions: list[ArchiveDecision], refused: list[ArchiveDecision]) -> Archived:
+    """Return the outcome of a task that fails because some keys may not be archived. It gives the reason for each."""
     classes = sorted({get_refusal_class(decision) for decision in refused})
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
@@ -55,17 +83,12 @@ def build_refused_result(decisions: list[ArchiveDecision], refused: list[Archive
     for decision in decisions:
         state = "refused" if decision.refusal else "not archived"
         rows.append(_build_row(decision, state))
-    return {
-        "failed": True,
-        "changed": False,
-        "error_class": error_class,
-        "msg": f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}",
-        "results": rows,
-    }
+    message = f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}"
+    return Archived(rows=rows, failure=Failure(message, error_class))
 
 
-def describe_refused_identities(refused: list[ArchiveDecision]) -> TaskResult:
-    """Return the members of the failure for refused age identities, which do not stop the others in their files."""
+def describe_refused_identities(refused: list[ArchiveDecision]) -> Failure:
+    """Return the failure for refused age identities, which do not stop the others in their files."""
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
     remedy = "Move each such line to a file that is not archived"
     if any(decision.is_alarm for decision in refused):
@@ -73,11 +96,11 @@ def describe_refused_identities(refused: list[ArchiveDecision]) -> TaskResult:
     for decision in refused:
         offer(remedy, "move_identity", key=decision.row["key"])
     message = f"Not archived, although any other identities were: {reasons.rstrip('.')}. {remedy}"
-    return {"failed": True, "error_class": get_refusal_class(refused[0]), "msg": message}
+    return Failure(message, get_refusal_class(refused[0]))
 
 
-def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -> TaskResult:
-    """Return the result of the module key_archive: an entry in ``results`` per key, and a diff per changed archive.
+def build_outcome(decisions: list[ArchiveDecision], written: dict[str, Record]) -> Archived:
+    """Return the outcome, with a row per key and a diff per changed archive.
 
     Args:
         written: The archive records that the task has stored, by key ID.
@@ -90,7 +113,7 @@ def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -
         rows.append(row)
         if row["changed"]:
             diffs.append(_build_diff(row, decision.outdated))
-    return {"changed": bool(diffs), "results": rows, "diff": diffs}
+    return Archived(bool(diffs), rows, diffs)
 
 
 def _get_reported_state(decision: ArchiveDecision) -> str:

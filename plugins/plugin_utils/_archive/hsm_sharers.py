@@ -15,41 +15,22 @@ rotation, a recovery or a removal need not update the list.
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys, SharedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
-
-
-class Asker(Protocol):
-    """The host whose keys are checked, and where its sharers are found."""
-
-    @property
-    def vault(self) -> Vault | None:
-        """The vault, if one is configured."""
-
-    @property
-    def host(self) -> str:
-        """The host's name."""
-
-    @property
-    def hosts(self) -> Collection[str]:
-        """All hosts of the inventory."""
-
-    @property
-    def read_shared_keys(self) -> ReadSharedKeys:
-        """Returns the shared keys that one of them declares."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +62,7 @@ class Conflict:
         )
 
 
-def find_conflict(asker: Asker, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:
+def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:
     """Return the conflict that arises if the host finds this key, or none, for an item. None means that it may."""
     shared_key = shared_hsms.read_item(item)
     vault = asker.vault
@@ -89,11 +70,11 @@ def find_conflict(asker: Asker, item: Mapping[str, Any], found_id: str | None) -
         return None
     name = _name_journal(shared_key)
     hosts = journal.read(vault, paths.shared_key_hosts, [name])[name].entries
-    if asker.host in hosts and found_id in token_users.read_key_ids(vault, asker.host, shared_key.identity):
+    if asker.name in hosts and found_id in token_users.read_key_ids(vault, asker.name, shared_key.identity):
         return None
 
     conflict = None
-    for host in sorted(hosts.keys() - {asker.host}):
+    for host in sorted(hosts.keys() - {asker.name}):
         key_ids = list(_iterate_binding_keys(asker, vault, host, shared_key))
         if found_id in key_ids:
             return None
@@ -104,23 +85,23 @@ def find_conflict(asker: Asker, item: Mapping[str, Any], found_id: str | None) -
     return conflict
 
 
-def _iterate_binding_keys(asker: Asker, vault: Vault, host: str, shared_key: SharedKey) -> Iterator[str]:
+def _iterate_binding_keys(asker: ManagedHost, vault: Vault, host: str, shared_key: SharedKey) -> Iterator[str]:
     """Yield the IDs of the keys that a host has as this shared key. One that the inventory lacks counts too."""
     key_ids = token_users.read_key_ids(vault, host, shared_key.identity)
     if not key_ids or host_states.read(vault, host).is_out_of_service:
         return
-    if host in asker.hosts and shared_key not in asker.read_shared_keys(host):
+    if host in asker.all_names and shared_key not in asker.read_shared_keys(host):
         return
     banned = bans.find(vault, key_ids)
     yield from (key_id for key_id in key_ids if key_id not in banned)
 
 
-def join(asker: Asker, item: Mapping[str, Any]) -> None:
+def join(asker: ManagedHost, item: Mapping[str, Any]) -> None:
     """List the host for an item's key, if that is shared. The host's own journal must already have the key."""
     shared_key = shared_hsms.read_item(item)
     if shared_key is None or asker.vault is None or isinstance(asker.vault, EmptyVault):
         return
-    entry = {asker.host: {"shares": True}}
+    entry = {asker.name: {"shares": True}}
     name = _name_journal(shared_key)
     journal.update(asker.vault, paths.shared_key_hosts, name, lambda table: {**table.entries, **entry})
 

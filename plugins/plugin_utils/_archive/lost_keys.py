@@ -24,15 +24,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
-    HostFailed,
     explain_malformed_reply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
@@ -230,31 +230,26 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
     return []
 
 
-def require_none(
-    vault: Vault | None,
-    host: str,
-    inventory: Sequence[str],
-    lost: Mapping[str, str],
-    result: TaskResult,
-    ca_keys: Collection[str] = (),
-) -> None:
-    """Raise HostFailed with the error class ``KeyLost`` if any archived key is missing from the host.
+def fail_if_any(
+    host: ManagedHost, action: str, lost: Mapping[str, str], outcome: OutcomeT, ca_keys: Collection[str] = ()
+) -> OutcomeT:
+    """Return the outcome for the other keys, with the failure ``KeyLost`` if any key is missing from the host.
 
     Args:
-        inventory: The inventory sources, for the recovery command that the message suggests.
+        action: That of the event which records the failure.
         lost: The IDs of the lost keys, by path or PKCS#11 URI.
-        result: The result for the other keys, which the failure includes.
         ca_keys: The locations of the keys that are lost without being archived (unarchived_keys.py).
     """
     if not lost:
-        return
+        return outcome
 
     messages = [_describe_lost_ca_key(key, key_id) for key, key_id in lost.items() if key in ca_keys]
     archived = {key: key_id for key, key_id in lost.items() if key not in ca_keys}
     if archived:  # last, since it ends in a command
-        messages.append(format_message(vault, host, inventory, archived))
-    message = " ".join(messages)
-    raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
+        messages.append(format_message(host.vault, host.name, host.inventory, archived))
+    error = KeyLost(" ".join(messages))
+    host.log.record_refusal(action, sorted(set(lost.values())), error)
+    return replace(outcome, failure=Failure.of_error(error), lost_keys=lost)
 
 
 def _describe_lost_ca_key(key: str, key_id: str) -> str:

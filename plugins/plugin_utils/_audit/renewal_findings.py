@@ -15,16 +15,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+    InstalledCertificate,
+    KeyOptions,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
     ObservedValidity,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
-    InstalledCertificate,
-    KeyOptions,
 )
 
 #: A key's options affect the remedy, but not whether its certificate is overdue.

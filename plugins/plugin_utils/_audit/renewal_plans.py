@@ -27,20 +27,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    due_dates,
+    issuers,
+    known_revocations,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
     KeyOptions,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan, NextStep
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Validate the option ``disks``, and inspect its devices within another module's first call to the host."""
+"""Validate the option ``disks``, and remove the credentials from its items for an inspection."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup, headers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -15,7 +14,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, SendStep
 
 _MAX_DISKS = 256
 _MAX_PATH_LENGTH = 1000
@@ -53,27 +51,3 @@ def _is_path(text: str) -> bool:
 def list_to_inspect(items: Sequence[DiskItem]) -> list[DiskItem]:
     """Return the items without their credentials."""
     return [{**item, "passphrase": None, "key_file": None} for item in items]
-
-
-class SharedCall:
-    """Wraps the transport of provisioned_keys or rotated_keys, so that checking disks needs no call of its own.
-
-    Attributes:
-        volumes: The host's unvalidated report on the disks, once a call has returned one.
-    """
-
-    def __init__(self, send: SendStep, items: Sequence[DiskItem]) -> None:
-        """Prepare to inspect these disks."""
-        self.volumes: object = None
-        self._send = send
-        self._items = list_to_inspect(items)
-
-    def __call__(
-        self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
-    ) -> AnyHostReply:
-        """Run a step on the host, which receives no disk's credential."""
-        reply = self._send(step, relay, predicting, disks=self._items, **option_overrides)
-        if self._items and isinstance(reply.relay, dict):
-            self.volumes = reply.relay.get("volumes")
-        self._items = []
-        return reply

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys, key_archive
@@ -15,14 +14,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
     FactsReply,
     FactsRow,
     KeyItem,
-    RelayedReceipt,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    CallStep,
     HostReply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import predict_new_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import SlotNote
 
 _USAGE = "key_agreement"
@@ -58,26 +56,27 @@ def build_item(row: FactsRow) -> KeyItem:
     return {**keys_to_archive.build_default_item(row["key"]), "usage": _USAGE}
 
 
-class SealingCalls:
-    """The transport with which key_archive seals new disk keys.
+class DiskSealer(Sealer):
+    """Has the host seal new disk keys. The caller sends the receipts with its next call."""
 
-    Attributes:
-        receipts: The receipts, which the caller sends with its next call.
-    """
-
-    def __init__(self, call: CallStep, keys: Sequence[disk_keys.NewKey], key_owner: str) -> None:
+    def __init__(
+        self, connection: HostConnection, keys: Sequence[disk_keys.NewKey], settings: key_archive.ArchiveSettings
+    ) -> None:
         """Prepare to have the host seal these keys."""
-        self.receipts: list[RelayedReceipt] = []
-        self._call = call
+        super().__init__(connection)
         self._keys = list(keys)
-        self._key_owner = key_owner
+        self._settings = settings
 
-    def __call__(
-        self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
-    ) -> AnyHostReply:
-        """Run key_archive's step ``seal`` or ``receipt``."""
-        if step == key_archive.RECEIPT.name:
-            self.receipts += relay["receipts"]
-            return HostReply(True, [], None, {})
-        request = disk_keys.SealRequest(keys=self._keys, challenges=relay["challenges"])
-        return self._call(disk_keys.SEAL, request, predicting, disks=[], key_owner=self._key_owner)
+    def seal(self, request: key_archive.SealRequest, _items: Sequence[KeyItem], /) -> key_archive.SealReply:
+        """Have the host seal all the keys and answer their challenges."""
+        reply = self._connection.call(
+            disk_keys.SEAL,
+            disk_keys.SealRequest(keys=self._keys, challenges=request["challenges"]),
+            disks=[],
+            key_owner=self._settings["key_owner"],
+            recovery_groups=self._settings["recovery_groups"],
+        )
+        return reply.relay
+
+    def _send_receipts(self, request: key_archive.ReceiptRequest) -> None:
+        """Send nothing."""

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build the result of disk_keys, and add it to that of provisioned_keys."""
+"""Build the outcome of disk_keys, and add it to the result of provisioned_keys."""
 
 from __future__ import annotations
 
@@ -14,13 +14,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row, Slot, Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import STALE, SlotNote
 
 
-def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> TaskResult:
-    """Return the result for these of a host's disks, and for the retired ones. It is a failure if any has an error."""
+def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> Outcome[Row]:
+    """Return the outcome for these of a host's disks, and for the retired ones. It is a failure if any has an error."""
     rows = []
     diff = []
     all_warnings = list(dict.fromkeys(warnings))
@@ -33,31 +34,23 @@ def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence
             all_warnings.append(escape_controls(f"{host}: {disk.item['device']}: {warning}"))
     rows += [_build_retired_row(device, changed) for device, changed in state.retired.items()]
 
-    result: TaskResult = {
-        "changed": any(row["changed"] for row in rows),
-        "results": rows,
-        "diff": diff,
-        "warnings": all_warnings,
-    }
-    errors = [disk.error for disk in disks if disk.error]
-    if errors:
-        result["failed"] = True
-        result["msg"] = ". ".join(error["message"] for error in errors)
-        result["error_class"] = errors[0]["class"]
-    return result
+    failures = [Failure(disk.error["message"], disk.error["class"]) for disk in disks if disk.error]
+    return Outcome(any(row["changed"] for row in rows), rows, diff, all_warnings, Failure.join(failures))
 
 
-def attach(result: TaskResult, disks: TaskResult) -> TaskResult:
-    """Return another module's result with the rows, changes, warnings and failure of disk_keys."""
-    joined = joined_results.join([disks], result)
-    joined["disks"] = disks.get("results", [])
-    if not disks.get("failed"):
+def attach(result: TaskResult, disks: Outcome[Row]) -> TaskResult:
+    """Return another module's result with the rows, changes, warnings and failure of its disks."""
+    joined = joined_results.join([disks.build_result()], result)
+    joined["disks"] = list(disks.rows)
+    if disks.failure is None:
         return joined
-    joined["msg"] = ". ".join(str(part.get("msg")) for part in (result, disks) if part.get("failed"))
-    joined["failed"] = True
-    if "error_class" in disks:
-        joined.setdefault("error_class", disks["error_class"])
-    return joined
+    messages = [str(result.get("msg"))] if result.get("failed") else []
+    return {
+        **disks.failure.build_result(),
+        **joined,
+        "failed": True,
+        "msg": ". ".join([*messages, disks.failure.message]),
+    }
 
 
 def _build_row(disk: Disk, note: SlotNote | None) -> Row:

@@ -93,11 +93,15 @@ class TaskLog:
         try:
             yield
         except KeyopsError as error:
-            if self.vault is not None and not self.check_mode:
-                outcome = "refused" if _is_refusal(error) else "failed"
-                keys = [(key_id, "") for key_id in key_ids]
-                self.write(action, outcome, keys, f"{_get_error_class_name(error)}: {error}")
+            self.record_refusal(action, key_ids, error)
             raise
+
+    def record_refusal(self, action: str, key_ids: Iterable[str], error: KeyopsError) -> None:
+        """Log an error as ``refusals_recorded`` does."""
+        if self.vault is not None and not self.check_mode:
+            outcome = "refused" if _is_refusal(error) else "failed"
+            keys = [(key_id, "") for key_id in key_ids]
+            self.write(action, outcome, keys, f"{_get_error_class_name(error)}: {error}")
 
 
 def _get_error_class_name(error: KeyopsError) -> str:

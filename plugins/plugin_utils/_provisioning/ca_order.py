@@ -20,8 +20,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, declared_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
 
@@ -72,17 +71,16 @@ def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) 
     return plan
 
 
-def assign_rounds(result: TaskResult, items: Sequence[KeyItem], cas: DeclaredCas) -> None:
-    """Give each waiting CSR in a result of provisioned_keys its ``round``: the number of CAs to certify before it."""
+def assign_rounds(waiting: Sequence[WaitingRow], items: Sequence[KeyItem], cas: DeclaredCas) -> None:
+    """Give each waiting CSR its ``round``: the number of CAs to certify before it."""
     issuers = {item["key"]: item["issuer"] for item in items}
-    for row in result.get("certified", {}).get("waiting", ()):
+    for row in waiting:
         address = declared_cas.read_address(issuers.get(row.get("declared_key", row["key"])))
         row["round"] = sum(not ca.is_root for ca in cas.list_chain(address))
 
 
-def list_unchecked_cas(result: TaskResult, items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:
+def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:
     """Return the CAs on hosts that must exist already, for the certificates that provisioned_keys has predicted."""
-    rows = result.get("certified", {}).get("results", ())
     predicted = {row["key"] for row in rows if row["changed"] and row["problem"]}
     unchecked: dict[tuple[str, str], UncheckedCa] = {}
     for item in items:

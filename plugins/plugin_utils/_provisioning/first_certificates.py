@@ -16,11 +16,12 @@ Only the host knows which keys are missing. It checks that in the first call, an
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     ItemsByModule,
@@ -28,17 +29,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import (
+    Failure,
+    OutcomeT,
+    build_error_row,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
     SubjectKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import (
-    IsolatedResult,
-    PassResult,
-    build_error_row,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
 
 
 def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[KeyItem]:
@@ -184,8 +186,8 @@ def build_checks(
     return checks
 
 
-def report_held_keys(causes: Mapping[str, ErrorRow]) -> IsolatedResult:
-    """Return the failure for the keys that were not generated. Its message gives each cause once."""
+def report_held_keys(outcome: PassOutcome, causes: Mapping[str, ErrorRow]) -> None:
+    """Add the failure for the keys that were not generated. Its message gives each cause once."""
     errors: dict[str, ErrorRow] = {}
     keys_by_cause: dict[str, list[str]] = {}
     for key, cause in causes.items():
@@ -197,8 +199,7 @@ def report_held_keys(causes: Mapping[str, ErrorRow]) -> IsolatedResult:
         verb = "was" if len(keys) == 1 else "were"
         messages.append(f"{', '.join(keys)} {verb} not generated: {message}")
     error_class = next(iter(causes.values()))["class"]
-    result = {"changed": False, "failed": True, "msg": ". ".join(messages), "error_class": error_class}
-    return IsolatedResult(result, errors)
+    outcome.fail_keys(errors, Failure(". ".join(messages), error_class))
 
 
 def stage_items(items: ItemsByModule, staged_paths: Mapping[str, str]) -> dict[str, list[Any]]:
@@ -220,13 +221,12 @@ def _stage_item(item: Mapping[str, Any], staged_path: str | None) -> Mapping[str
     return staged
 
 
-def explain_moved_keys(outcome: PassResult, staged_paths: Collection[str]) -> None:
+def explain_moved_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> None:
     """Reword the failure for each staged key that csr did not find. The pass has just generated it."""
     for staged_path, error in outcome.errors.items():
-        if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and "requested" in outcome.steps:
-            result = outcome.steps["requested"]
+        if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and outcome.requested:
             message = f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}"
-            result["msg"] = result.get("msg", "").replace(error["message"], message)
+            outcome.requested = _reword(outcome.requested, error["message"], message)
 
 
 def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[str]) -> dict[str, ErrorRow]:
@@ -243,21 +243,26 @@ def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[
     return outdated
 
 
-def explain_outdated_keys(outcome: PassResult, staged_paths: Collection[str]) -> None:
+def explain_outdated_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> None:
     """Reword the failure for each staged key that differs from its item."""
-    result = outcome.steps["generated"]
     for path, error in find_outdated_keys(outcome.errors, staged_paths).items():
-        if "msg" in result:
-            result["msg"] = result["msg"].replace(outcome.errors[path]["message"], error["message"])
+        outcome.generated = _reword(outcome.generated, outcome.errors[path]["message"], error["message"])
 
 
-def report_final_paths(step_results: Mapping[str, TaskResult], staged_paths: Mapping[str, str]) -> None:
-    """Make the results name each staged key by its final path. A waiting CSR keeps both paths."""
-    final_paths = {staged_path: key for key, staged_path in staged_paths.items()}
-    for result in step_results.values():
-        for row in result.get("waiting", ()):
-            row["declared_key"] = final_paths.get(row["key"], row["key"])
-        for row in result.get("results", ()):
+def _reword(outcome: OutcomeT, old: str, new: str) -> OutcomeT:
+    """Return an outcome with a part of its failure's message replaced."""
+    if outcome.failure is None:
+        return outcome
+    return replace(outcome, failure=replace(outcome.failure, message=outcome.failure.message.replace(old, new)))
+
+
+def report_final_paths(outcome: PassOutcome, staged_paths: Mapping[str, str]) -> None:
+    """Make the rows name each staged key by its final path. A waiting CSR keeps both paths."""
+    final_paths: dict[str | None, str] = {staged_path: key for key, staged_path in staged_paths.items()}
+    for waiting in outcome.waiting:
+        waiting["declared_key"] = final_paths.get(waiting["key"], waiting["key"])
+    for operation in outcome.list_all():
+        for row in operation.rows:
             for member in ("key", "certificate"):
                 if row.get(member) in final_paths:
                     row[member] = final_paths[row[member]]

@@ -14,13 +14,13 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates, observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CrlContext,
     Issuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 IssuerOption = Mapping[str, Any]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate, key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -34,7 +34,7 @@ class PassObservations:
     """
 
     params: Options
-    outcome: PassResult
+    outcome: PassOutcome
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
 
@@ -56,11 +56,10 @@ class PassObservations:
         return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 
     def _list_certified(self) -> set[str | None]:
-        rows: list[key_certificate.Row] = self.outcome.steps["certified"].get("results", [])
-        return {row["key"] for row in rows if row["changed"]}
+        return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
     def _apply(self, keys: ObservedKeys) -> None:
-        key_ids = {row["key"]: row["key_id"] for row in self.outcome.steps["generated"].get("results", ())}
+        key_ids = {row["key"]: row["key_id"] for row in self.outcome.generated.rows}
         served = {item["key"] for item in self.params["serve"]}
         certified = self._list_certified()
         observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])

@@ -2,71 +2,125 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Combine the results of the modules that provisioned_keys runs into its own."""
+"""The outcome of the operations in one pass (provisioning_pass.py), and the result of provisioned_keys for it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
-
-#: The steps that have a return value.
-_REPORTED_STEPS = ("generated", "archived", "requested", "certified")
-
-
-def merge_archives(first: TaskResult, second: TaskResult) -> TaskResult:
-    """Combine two results of the module key_archive into one that names each key's latest archive record."""
-    first_rows: list[archive_protocol.Row] = first.get("results", [])
-    second_rows: list[archive_protocol.Row] = second.get("results", [])
-    updated_rows = {row["key"]: row for row in second_rows if row["changed"] or row["refusal"]}
-    warnings = [*first.get("warnings", ()), *second.get("warnings", ())]
-
-    merged = dict(first)
-    for name in ("failed", "msg", "error_class"):
-        if name in second:
-            merged[name] = second[name]
-    merged["changed"] = first["changed"] or second["changed"]
-    merged["results"] = [updated_rows.get(row["key"], row) for row in first_rows]
-    merged["diff"] = [*first.get("diff", ()), *second.get("diff", ())]
-    merged["warnings"] = list(dict.fromkeys(warnings))
-    return merged
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_certificate, private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome, OutcomeT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import Isolated
 
 
-def combine(outcome: PassResult) -> TaskResult:
-    """Return the task's result: each step's result under its name, with all diffs, warnings and failures."""
-    result: TaskResult = {"changed": any(step.get("changed") for step in outcome.steps.values())}
-    for name, step in outcome.steps.items():
-        if name in _REPORTED_STEPS:
-            result[name] = dict(step)
+@dataclass
+class PassOutcome:
+    """The outcome of each operation; None if a fatal failure has stopped the pass before it.
+
+    Attributes:
+        further: The outcomes of checks and moves around the pass, which have no return value of their own.
+        errors: By key reference, the first problem of each key that has failed.
+        fatal: The outcome that has stopped the pass, if any.
+    """
+
+    generated: Outcome[private_key.Row] = field(default_factory=Outcome)
+    archived: Archived | None = None
+    requested: Outcome[csr.Row] | None = None
+    certified: Certified | None = None
+    further: list[Outcome[None]] = field(default_factory=list)
+    errors: dict[str, ErrorRow] = field(default_factory=dict)
+    fatal: Outcome[Any] | None = None
+
+    @property
+    def request_rows(self) -> Sequence[csr.Row]:
+        """The rows of the CSRs, if any."""
+        return self.requested.rows if self.requested else ()
+
+    @property
+    def certificate_rows(self) -> Sequence[key_certificate.Row]:
+        """The rows of the certificates, if any."""
+        return self.certified.rows if self.certified else ()
+
+    @property
+    def waiting(self) -> Sequence[key_certificate.WaitingRow]:
+        """The CSRs that other Ansible tasks must submit to their CA."""
+        return self.certified.waiting if self.certified else ()
+
+    def list_all(self) -> list[Outcome[Any]]:
+        """Return the outcomes that there are, in order."""
+        outcomes: list[Outcome[Any] | None] = [self.generated, self.archived, self.requested, self.certified]
+        return [*filter(None, outcomes), *self.further]
+
+    def accept(self, isolated: Isolated[OutcomeT]) -> OutcomeT:
+        """Record an operation's failures, and return its outcome."""
+        self.errors = {**isolated.errors, **self.errors}
+        if isolated.is_fatal:
+            self.fatal = isolated.outcome
+        return isolated.outcome
+
+    def fail_keys(self, errors: dict[str, ErrorRow], failure: Failure) -> None:
+        """Record the failure of a check of these keys."""
+        check: Outcome[None] = Outcome(failure=failure)
+        self.further.append(self.accept(Isolated(check, errors)))
+
+
+def merge_archives(first: Archived, second: Archived) -> Archived:
+    """Combine two outcomes of archiving into one that names each key's latest archive record."""
+    updated_rows = {row["key"]: row for row in second.rows if row["changed"] or row["refusal"]}
+    return replace(
+        first,
+        changed=first.changed or second.changed,
+        rows=[updated_rows.get(row["key"], row) for row in first.rows],
+        diff=[*first.diff, *second.diff],
+        warnings=list(dict.fromkeys([*first.warnings, *second.warnings])),
+        failure=second.failure or first.failure,
+    )
+
+
+def build_result(outcome: PassOutcome) -> TaskResult:
+    """Return the task's result: each operation's under its name, with all diffs, warnings and failures."""
+    outcomes = outcome.list_all()
+    result: TaskResult = {"changed": any(part.changed for part in outcomes)}
+    reported: dict[str, Outcome[Any] | None] = {
+        "generated": outcome.generated,
+        "archived": outcome.archived,
+        "requested": outcome.requested,
+        "certified": outcome.certified,
+    }
+    for name, operation in reported.items():
+        if operation:
+            result[name] = operation.build_result()
             result[name].pop("diff", None)
-        for member in ("diff", "warnings"):
-            if step.get(member):
-                result.setdefault(member, []).extend(step[member])
-    if "certified" in result:
+    if outcome.certified:
         result["certified"].pop("msg", None)  # the task's own message repeats it
+    for part in outcomes:
+        if part.diff:
+            result.setdefault("diff", []).extend(part.diff)
+        if part.warnings:
+            result.setdefault("warnings", []).extend(part.warnings)
 
-    failures = _select_failures(outcome.steps.values())
-    if failures:
-        result["failed"] = True
+    failure = Failure.join(_select_failures(outcomes))
+    if failure:
+        result.update(failure.build_result())
         result["failed_keys"] = sorted(outcome.errors)
-        result["msg"] = ". ".join(str(failure.get("msg")) for failure in failures)
-        if "error_class" in failures[0]:
-            result["error_class"] = failures[0]["error_class"]
     return result
 
 
-def _select_failures(step_results: Iterable[TaskResult]) -> list[TaskResult]:
-    """Return the failed results to report. Two steps report the same lost keys, which are named once, at the end."""
+def _select_failures(outcomes: Iterable[Outcome[Any]]) -> list[Failure]:
+    """Return the failures to report. Two operations report the same lost keys, which are named once, at the end."""
     failures = []
-    lost_key_reports = []
-    for step in step_results:
-        if step.get("error_class") == KeyLost.__name__:
-            lost_key_reports.append(step)
-        elif step.get("failed"):
-            failures.append(step)
-    if len(lost_key_reports) == 2 and lost_key_reports[0]["lost_keys"] == lost_key_reports[1]["lost_keys"]:
-        lost_key_reports.pop()
-    return failures + lost_key_reports
+    losses: dict[frozenset[tuple[str, str]], Failure] = {}
+    for outcome in outcomes:
+        if outcome.failure is None:
+            continue
+        if outcome.failure.error_class == KeyLost.__name__:
+            losses.setdefault(frozenset(outcome.lost_keys.items()), outcome.failure)
+        else:
+            failures.append(outcome.failure)
+    return [*failures, *losses.values()]

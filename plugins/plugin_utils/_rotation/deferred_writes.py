@@ -22,11 +22,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
     key_certificate,
     key_rotation,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ModuleReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import DeferredStep, KeyStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import Inspection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import StepReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import StepCall
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import InspectionReport
 
-_WRITES = [key_archive.RECEIPT.name, csr.WRITE_DRAFTS.name, key_certificate.WRITE.name]
+_WRITES = [key_archive.RECEIPT, csr.WRITE_DRAFTS, key_certificate.WRITE]
+
+
+@dataclass(frozen=True)
+class DeferredCall:
+    """A step that waits for the next call, and the reply that it must give; None if it only has to succeed."""
+
+    call: StepCall
+    expected: StepReply | None = field(repr=False)
 
 
 @dataclass(frozen=True)
@@ -34,35 +42,34 @@ class Prediction:
     """Writes that wait for the next call.
 
     Attributes:
-        steps: The writes, and then the inspection that verifies them.
+        calls: The writes, and then the inspection that verifies them.
         replies: The predicted replies to the writes.
         inspection: The predicted reply to the inspection.
     """
 
-    steps: list[DeferredStep] = field(repr=False)
-    replies: list[ModuleReply]
-    inspection: ModuleReply = field(repr=False)
+    calls: list[DeferredCall]
+    replies: list[StepReply]
+    inspection: StepReply = field(repr=False)
 
 
-def select_writes(steps: Sequence[KeyStep]) -> list[KeyStep]:
-    """Return the first steps of a batch if they write receipts, drafts and certificates; otherwise none."""
-    writes = list(steps[: len(_WRITES)])
-    return writes if [step["step"] for step in writes] == _WRITES else []
+def are_deferrable(steps: Sequence[StepCall]) -> bool:
+    """Return whether a batch writes receipts, drafts and certificates."""
+    return [call.step for call in steps] == _WRITES
 
 
-def predict(writes: Sequence[KeyStep], inspect_step: KeyStep, before: Inspection) -> Prediction | None:
-    """Predict the result of ``select_writes``, or return None unless each successor gets its first CSR and certificate.
+def predict(writes: Sequence[StepCall], inspect_step: StepCall, before: InspectionReport) -> Prediction | None:
+    """Predict the result of the writes, or return None unless each successor gets its first CSR and certificate.
 
     Args:
         before: The reply to ``inspect_step`` in the last call, validated.
     """
     receipt_step, draft_step, certificate_step = writes
-    receipt_request = cast(key_archive.ReceiptRequest, receipt_step["relay"])
+    receipt_request = cast(key_archive.ReceiptRequest, receipt_step.relay)
     receipts = {receipt["key_id"]: receipt for receipt in receipt_request["receipts"]}
-    csrs = cast(csr.WriteDraftsRequest, draft_step["relay"])["csrs"]
-    request = cast(key_certificate.WriteRequest, certificate_step["relay"])
+    csrs = cast(csr.WriteDraftsRequest, draft_step.relay)["csrs"]
+    request = cast(key_certificate.WriteRequest, certificate_step.relay)
     contents = {new["path"]: new["content"] for new in request["write"]}
-    orders = {item["key"]: item for item in certificate_step["options"]["keys"]}
+    orders = {item["key"]: item for item in certificate_step.options["keys"]}
     if request["remove"] or request["prepare"] or request["refused"]:
         return None
 
@@ -97,14 +104,14 @@ def predict(writes: Sequence[KeyStep], inspect_step: KeyStep, before: Inspection
 
     installed = _build_reply([key_certificate.WriteRow(path=path, replaced="", error=None) for path in contents], {})
     inspection = _build_reply(rows, {**before.relay, "certificates": certificates}, changed=False)
-    steps = [
-        DeferredStep(step=receipt_step, expected=None),
-        DeferredStep(step=draft_step, expected=None),
-        DeferredStep(step=certificate_step, expected=installed),
-        DeferredStep(step=inspect_step, expected=inspection),
+    calls = [
+        DeferredCall(receipt_step, expected=None),
+        DeferredCall(draft_step, expected=None),
+        DeferredCall(certificate_step, expected=installed),
+        DeferredCall(inspect_step, expected=inspection),
     ]
-    return Prediction(steps, [_build_reply([], None), _build_reply([], None), installed], inspection)
+    return Prediction(calls, [_build_reply([], None), _build_reply([], None), installed], inspection)
 
 
-def _build_reply(results: list[Any], relay: object, changed: bool = True) -> ModuleReply:
-    return ModuleReply(changed=changed, results=results, relay=relay)
+def _build_reply(results: list[Any], relay: object, changed: bool = True) -> StepReply:
+    return StepReply(changed=changed, results=results, relay=relay)

@@ -13,16 +13,15 @@ from collections.abc import Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, known_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
     KeyOptions,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

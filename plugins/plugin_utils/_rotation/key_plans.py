@@ -33,10 +33,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import placeholders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.due_reasons import Reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons, placeholders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,

@@ -23,16 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes, placeholders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    fresh_successors,
-    key_plans,
-    key_records,
-    predecessor_plans,
-    switch_guard,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    issuer_notes,
+    known_revocations,
+    placeholders,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
@@ -40,6 +36,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_fac
     Successor,
     SuppliedCertificate,
     VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    fresh_successors,
+    key_plans,
+    key_records,
+    predecessor_plans,
+    switch_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords

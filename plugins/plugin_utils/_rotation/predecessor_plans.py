@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
 
 

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 
-Inspection = HostReply[InspectionReply, InspectionRow]
+InspectionReport = HostReply[InspectionReply, InspectionRow]
 
 
 class Inspections:
@@ -35,7 +35,7 @@ class Inspections:
         self._reported_rows: dict[str, InspectionRow] = {}
         self._relay = InspectionReply(certificates={}, receipted={}, replaced=[])
 
-    def add(self, items: Sequence[KeyItem], reply: Inspection) -> None:
+    def add(self, items: Sequence[KeyItem], reply: InspectionReport) -> None:
         """Validate and keep the host's reply about these keys; raise FormatError if it is malformed."""
         rows = rotation_rows.check_inspection_rows(items, self._policy, reply)
         self._relay["receipted"].update(lost_keys.read_expected_by_receipts(reply))
@@ -50,6 +50,6 @@ class Inspections:
             if "verdict" in row:
                 self._relay["certificates"][key] = reply.relay["certificates"][key]
 
-    def build_reply(self, keys: Iterable[str]) -> Inspection:
+    def build_reply(self, keys: Iterable[str]) -> InspectionReport:
         """Return the reply that an inspection of just these keys would give, without warnings."""
         return HostReply(False, [self._reported_rows[key] for key in keys], self._relay, {})

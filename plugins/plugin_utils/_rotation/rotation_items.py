@@ -13,7 +13,8 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
@@ -92,24 +93,28 @@ class RotationItems:
             self._warn(warning)
         return list(params["keys"])
 
-    @cached_property
-    def archive_settings(self) -> dict[str, Any]:
-        """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
+    @property
+    def given_archive_settings(self) -> ArchiveSettings:
+        """The task's settings for archiving, whose recovery groups are not validated."""
         params = self._params
+        return ArchiveSettings(
+            key_owner=params["key_owner"] or self._host,
+            recovery_groups=cast("list[GroupOption]", params["recovery_groups"]),
+            minimum_threshold=params["minimum_threshold"],
+            on_refusal=params["on_refusal"],
+        )
+
+    @cached_property
+    def archive_settings(self) -> ArchiveSettings:
+        """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
         spec = {**_options.RECOVERY_GROUPS, **_options.ARCHIVED_KEYS}
-        given = {
-            "keys": [],
-            "key_owner": params["key_owner"] or self._host,
-            "recovery_groups": params["recovery_groups"],
-            "minimum_threshold": params["minimum_threshold"],
-            "on_refusal": params["on_refusal"],
-            "other_keys": key_locations.list_locations(params["keys"]),
-        }
+        other_keys = key_locations.list_locations(self._params["keys"])
+        given = {**self.given_archive_settings, "keys": [], "other_keys": other_keys}
         settings, warnings = validation.read(spec, given)
         for warning in warnings:
             self._warn(warning)
         del settings["keys"]
-        return settings
+        return cast(ArchiveSettings, settings)
 
     @property
     def _renewal_issuer(self) -> object:

@@ -26,13 +26,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 
 def record(state: RotationState) -> list[str]:
     """Record the keys and CAs as one task of rotated_keys leaves them, and return warnings."""
-    if state.check_mode or state.vault is None:
+    if state.host.check_mode or state.host.vault is None:
         return []
-    warnings = observed_keys.update(state.vault, state.host, partial(_apply, state))
-    warnings += reported_revocations.record(state.vault, _list_revoked(state))
+    warnings = observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
+    warnings += reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
-        warnings += issuer_upkeep.record_dates(issuers, state.vault, state.playbook_dir)
+        warnings += issuer_upkeep.record_dates(issuers, state.host.vault, state.host.playbook_dir)
     return warnings
 
 
@@ -41,10 +41,10 @@ def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:
     if row["is_restored"]:
         return True
     certificate = _read_certificate(row)
-    if state.vault is None or certificate is None:
+    if state.host.vault is None or certificate is None:
         return False
     try:
-        keys = observed_keys.read_all(state.vault, [state.host])[state.host]
+        keys = observed_keys.read_all(state.host.vault, [state.host.name])[state.host.name]
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return False
     return any(observed.restored == certificate.digest for observed in keys.values())
@@ -88,9 +88,9 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         if key in keys and key not in known:
             new_paths[key] = item["certificate"]
 
-    if state.vault is not None:  # so that a later run finds out what became of a key that left the inventory
-        managed_keys.record(state.vault, state.host, new_paths)
-        former_owners.mark_reassigned(state.vault, state.items.owned, keys)
+    if state.host.vault is not None:  # so that a later run finds out what became of a key that left the inventory
+        managed_keys.record(state.host.vault, state.host.name, new_paths)
+        former_owners.mark_reassigned(state.host.vault, state.items.owned, keys)
 
 
 def _end_abandoned_rollback(row: CheckedRow, observed: ObservedKey) -> None:

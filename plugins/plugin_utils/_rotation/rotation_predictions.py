@@ -16,16 +16,16 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import find_unarchivable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_preparation, rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
-def stop_failing_keys(state: RotationState, modules: Modules) -> None:
+def stop_failing_keys(state: RotationState) -> None:
     """Stop the keys whose later steps would fail."""
     _stop_urgent_keys(state, state.select(NextStep.PREPARE, NextStep.DISCARD))
 
@@ -40,12 +40,12 @@ def stop_failing_keys(state: RotationState, modules: Modules) -> None:
             state.progress.fail(key.key, key.plan.problem)
         elif key.plan.step is not NextStep.NONE:
             lists[key.key] = rotation_steps.build_lists(state, key)
-    rotation_preparation.check_before_spending(state, modules, lists)
-    _stop_unarchivable_keys(state, modules, lists)
+    rotation_preparation.check_before_spending(state, lists)
+    _stop_unarchivable_keys(state, lists)
     _stop_urgent_keys(state, [key for key in later if key.plan.step is NextStep.PREPARE])
 
 
-def _stop_unarchivable_keys(state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists]) -> None:
+def _stop_unarchivable_keys(state: RotationState, lists: Mapping[str, ModuleLists]) -> None:
     """Stop the keys whose next successors would not be generated, because they could not be archived."""
     items: ModuleLists = {"private_key": [], "key_archive": []}
     owners = {}
@@ -56,7 +56,7 @@ def _stop_unarchivable_keys(state: RotationState, modules: Modules, lists: Mappi
         items["key_archive"] += lists[key]["key_archive"]
     if not items["key_archive"]:
         return
-    for location, reason in modules.find_unarchivable(items).items():
+    for location, reason in find_unarchivable(items, state.items.archive_settings).items():
         state.progress.fail(owners[location], layered_archives.explain_not_generated(location, reason))
 
 

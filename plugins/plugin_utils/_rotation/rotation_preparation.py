@@ -16,32 +16,48 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     KeyopsError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    csr,
+    key_archive,
+    key_certificate,
+    private_key,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import AnyStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     csr_drafts,
     first_certificates,
     item_mistakes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import (
+    PassSettings,
+    ProvisioningPass,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
-#: The modules that call the host, in their order.
-_MODULES = ("private_key", "key_archive", "csr", "key_certificate")
+#: The modules whose operations call the host, in their order, and their steps.
+_STEPS_BY_MODULE: dict[str, Collection[AnyStep]] = {
+    "private_key": private_key.STEPS,
+    "key_archive": key_archive.STEPS,
+    "csr": csr.STEPS,
+    "key_certificate": key_certificate.STEPS,
+}
 #: These refusals concern one key for good, so another successor would be archived.
 _LASTING_REFUSALS = ("DestroyedRefused", "FrozenRefused", "SigningCertificateRefused", "SigningRegisterRefused")
 
 
-def prepare(state: RotationState, modules: Modules) -> None:
+def prepare(state: RotationState) -> None:
     """Prepare the successors, and renew the certificates of the keys that stay.
 
     A successor that is ready takes part too, since its CSR may have changed in the inventory.
@@ -53,7 +69,7 @@ def prepare(state: RotationState, modules: Modules) -> None:
         elif key.key not in state.prepared:
             lists[key.key] = rotation_steps.build_lists(state, key)
     ready = [key.key for key in state.select(NextStep.SWITCH)]
-    check_before_spending(state, modules, lists, ready)
+    check_before_spending(state, lists, ready)
     keys = state.list_open(lists)
     if not keys:
         return
@@ -64,23 +80,37 @@ def prepare(state: RotationState, modules: Modules) -> None:
     items = _concatenate([lists[key] for key in keys])
     old_items = state.items.list_outgoing_items(planned)
 
-    state.begin_step(keys, last_module=[module for module in _MODULES if items[module]][-1])
+    last_module = [module for module in _STEPS_BY_MODULE if items[module]][-1]
+    state.begin_step(keys, _STEPS_BY_MODULE[last_module])
     rotation_steps.attach_archive_facts(state, old_items, is_stable=True)
-    if _may_defer_writes(state, planned, items):
-        state.calls.allow_deferring()
-    outcome = modules.provision(items)
-    state.calls.take("sealed")
-    if state.calls.has_deferred_writes():
+    outcome = _provision(state, items, _may_defer_writes(state, planned, items))
+    if state.connection.has_deferred_writes:
         state.deferred.update(keys)
-    for result in outcome.steps.values():
-        state.absorb(result)
+    for part in outcome.list_all():
+        state.absorb(part)
     if outcome.fatal:
-        raise HostFailed(outcome.fatal)
+        raise HostFailed(outcome.fatal.build_result())
     _record_outcome(state, planned, outcome)
 
     # If an old key is refused, its successor is the remedy.
-    rotation_steps.archive(state, modules, old_items, skips_refused=True)
+    rotation_steps.archive(state, old_items, skips_refused=True)
     state.end_step(keys)
+
+
+def _provision(state: RotationState, items: ModuleLists, may_defer_writes: bool) -> PassOutcome:
+    """Generate, archive and certify these items in one pass."""
+    connection = state.connection
+    settings = PassSettings(
+        state.items.archive_settings if items["key_archive"] else state.items.given_archive_settings,
+        state.build_placement(),
+        is_write_deferred=lambda: connection.has_deferred_writes,
+    )
+    if may_defer_writes and state.key_inspection:
+        connection.allow_deferring(state.key_inspection)
+    try:
+        return ProvisioningPass(state.host, connection, items, settings).run()
+    finally:
+        connection.end_deferring()
 
 
 def _may_defer_writes(state: RotationState, planned: Sequence[PlannedKey], items: ModuleLists) -> bool:
@@ -88,13 +118,13 @@ def _may_defer_writes(state: RotationState, planned: Sequence[PlannedKey], items
 
     A key with an audience is excluded: a failure to record its certificate would come between switch and notification.
     """
-    if state.check_mode or not items["key_archive"] or not csr_drafts.suit_issuers(items["key_certificate"]):
+    if state.host.check_mode or not items["key_archive"] or not csr_drafts.suit_issuers(items["key_certificate"]):
         return False
     return all(key.plan.step is NextStep.PREPARE and not state.needs_notification(key.key) for key in planned)
 
 
 def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
-    items: ModuleLists = {module: [] for module in (*_MODULES, "key_services")}
+    items: ModuleLists = {module: [] for module in (*_STEPS_BY_MODULE, "key_services")}
     for key_lists in lists:
         for module, module_items in key_lists.items():
             items[module] += module_items
@@ -112,9 +142,7 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
 
 
-def check_before_spending(
-    state: RotationState, modules: Modules, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()
-) -> None:
+def check_before_spending(state: RotationState, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()) -> None:
     """Stop the keys whose items, issuer, recovery groups or task files are known to be unusable.
 
     Args:
@@ -129,17 +157,20 @@ def check_before_spending(
                 orders.append(item)
                 owners[item["key"]] = key
     first_orders = [item for item in orders if _is_first_certificate(state, owners[item["key"]])]
-    errors = first_certificates.find_policy_refusals(first_orders, state.policy, state.playbook_dir)
-    errors.update(first_certificates.find_issuer_errors(orders, state.policy, state.playbook_dir, decrypt=True))
+    errors = first_certificates.find_policy_refusals(first_orders, state.host.policy, state.host.playbook_dir)
+    errors.update(
+        first_certificates.find_issuer_errors(orders, state.host.policy, state.host.playbook_dir, decrypt=True)
+    )
     errors.update(first_certificates.find_unsupported_keys(orders, _concatenate(list(lists.values()))))
     state.fail_all(errors, owners)
     stopped = {owners[successor] for successor in errors}
     for key, key_lists in lists.items():
         if key not in ready and key not in stopped:
-            mistakes = item_mistakes.find(key_lists, state.policy)
+            mistakes = item_mistakes.find(key_lists, state.host.policy)
             state.fail_all(mistakes, dict.fromkeys(mistakes, key))
 
-    _require(state, [key for key in lists if lists[key].get("key_archive")], modules.check_archiving)
+    archived = [key for key in lists if lists[key].get("key_archive")]
+    _require(state, archived, lambda: archiving.require_usable(state.host, state.items.archive_settings))
     notify_tasks = state.params["notify_tasks"]
     if notify_tasks:
         _require(state, lists, partial(task_files.check_task_file, notify_tasks, "keyops_rotation_notify"))
@@ -176,10 +207,10 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
 
     A run that was killed or overtaken between a switch and its notes leaves that, and so does a restored vault.
     """
-    if state.vault is None:
+    if state.host.vault is None:
         return
     successors = [key.row["next"] for key in planned]
-    expected = lost_keys.find_expected_keys(state.vault, state.host, successors, state.expected)
+    expected = lost_keys.find_expected_keys(state.host.vault, state.host.name, successors, state.expected)
     state.expected = expected.on_host
     moved = {}
     for key in planned:
@@ -189,14 +220,14 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
         expected_id = expected.in_task.get(key.row["next"])
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id
-    if moved and state.check_mode:
+    if moved and state.host.check_mode:
         state.expected = {path: key_id for path, key_id in expected.on_host.items() if key_id not in moved.values()}
     elif moved:
-        state.warnings += lost_keys.record_locations(state.vault, state.host, moved, expected)
+        state.warnings += lost_keys.record_locations(state.host.vault, state.host.name, moved, expected)
         state.expected = None
 
 
-def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome: PassResult) -> None:
+def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome: PassOutcome) -> None:
     """Record which keys have failed or are renewed, and which wait for an issuer's tasks."""
     progress = state.progress
     owners = {}
@@ -206,23 +237,23 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
     for location, error in outcome.errors.items():
         key_location = owners.get(location, location)
         progress.fail(key_location, error if location == key_location else _explain_barred_successor(location, error))
-    for row in outcome.steps["generated"].get("results", ()):
+    for row in outcome.generated.rows:
         if row["action"] == "created" and row["key_id"]:
             progress.fresh_key_ids.append(row["key_id"])
 
-    for row in outcome.steps["certified"].get("waiting", ()):
-        key = state.planned[owners[row["key"]]]
+    for waiting in outcome.waiting:
+        key = state.planned[owners[str(waiting["key"])]]
         replaces = key.inspected.advice.get("renewal_id")
         order = {"declared_key": key.key, "renew": key.plan.needs_order, "replaces": replaces}
-        progress.requests.waiting.append({**row, **order})
-        progress.of(key.key).asked = state.calls.fingerprints[key.key]
+        progress.requests.waiting.append({**waiting, **order})
+        progress.of(key.key).asked = state.connection.fingerprints[key.key]
 
     for key in planned:
         if progress.of(key.key).asked:
             continue
         if key.plan.step is NextStep.CERTIFY:
             state.mark_replaced(key.key, "renewed")
-        elif state.check_mode:
+        elif state.host.check_mode:
             _predict_outcome(state, key, outcome)
 
 
@@ -235,7 +266,7 @@ def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
     return {"class": error["class"], "message": message}
 
 
-def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult) -> None:
+def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassOutcome) -> None:
     """Record in check mode what would become of a key that is being rotated.
 
     A successor that waits for the operator and keeps its CSR gets no outcome here: its inspection is still valid, so
@@ -245,8 +276,7 @@ def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassResult)
         if key.key not in state.progress.shared:  # otherwise that depends on the other hosts
             state.mark_replaced(key.key, "rotated")
         return
-    requests = outcome.steps.get("requested", {}).get("results", ())
-    gets_csr = any(row["changed"] for row in requests if row["key"] == key.row["next"])
+    gets_csr = any(row["changed"] for row in outcome.request_rows if row["key"] == key.row["next"])
     is_prepared = key.row["next_key_id"] is not None and not gets_csr
     if not (is_prepared and state.needs_operator(key.key)):
         state.predict_rotation(key.key)

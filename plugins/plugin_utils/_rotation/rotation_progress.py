@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_outcomes import Notification
 
 #: The most groups of keys that one run tries again. Each attempt may interrupt their service.

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     build_successor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_observations,
     shared_switches,
@@ -43,7 +43,7 @@ def request_tasks(state: RotationState) -> None:
 
     requests = state.progress.requests
     has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
-    requests.resumes = has_requests and not state.check_mode
+    requests.resumes = has_requests and not state.host.check_mode
     shared_switches.end_task(state)
     for key in state.list_open(state.planned):
         # The next task need not inspect it, unless another host may give it a successor, or it has a file to remove.
@@ -58,7 +58,7 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
     progress = state.progress.of(key.key)
     if state.params["certify_tasks"] and state.needs_own_tasks(key.key):
         state.progress.requests.uncertified.append(_describe_uncertified(key))
-        progress.asked = state.calls.fingerprints[key.key]
+        progress.asked = state.connection.fingerprints[key.key]
     elif "verdict" in row or key.plan.is_urgent:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
@@ -73,9 +73,11 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         progress.outcome = "waiting"
         progress.is_stopped = True
         remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
-        instruction = escape_controls(f"{state.host}: the successor of {key.key} waits: {row['problem']}. {remedy}")
+        instruction = escape_controls(
+            f"{state.host.name}: the successor of {key.key} waits: {row['problem']}. {remedy}"
+        )
         state.instructions.append(instruction)
-        state.show(instruction)
+        state.host.show(instruction)
 
 
 def _offer_certification(text: str, key: PlannedKey) -> str:
@@ -118,7 +120,7 @@ def _request_notification(state: RotationState) -> None:
 
     # While certificates are being obtained, outdated services wait, so that they are notified only once.
     outdated: list[str] = []
-    if state.check_mode or not (requests.waiting or requests.uncertified):
+    if state.host.check_mode or not (requests.waiting or requests.uncertified):
         outdated = progress.outdated
         progress.outdated = []
 
@@ -136,7 +138,7 @@ def _request_notification(state: RotationState) -> None:
 
 def build_changes(state: RotationState) -> TaskResult:
     """Return the members of a result that report what the task has changed."""
-    warnings = [*state.calls.warnings, *state.warnings]
+    warnings = [*state.connection.warnings, *state.warnings]
     return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
 
 
@@ -184,11 +186,11 @@ def build_result(state: RotationState) -> TaskResult:
     needs_role = progress.requests.resumes or bool(progress.requests.served)
     if needs_role and state.params["previous"] is None:
         message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
-        errors[state.host] = isolation.build_error_row(OptionError(message))
+        errors[state.host.name] = build_error_row(OptionError(message))
     has_cards = bool(state.params["exports"] and result["switched"])
     has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
     if needs_role or progress.crls or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
     if errors:
-        result.update(isolation.build_failure(errors))
+        result.update(Failure.of_keys(errors).build_result())
     return result

@@ -6,28 +6,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import AnyStep, RowT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import ItemT
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.issuer_upkeep import Upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import RotationCalls, build_step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import Inspections
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_connection import (
+    KeyInspection,
+    RotationConnection,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import (
+    InspectionReport,
+    Inspections,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import RotationItems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
@@ -37,10 +46,11 @@ if TYPE_CHECKING:
 
 @dataclass
 class RotationState:
-    """One host's rotation during one task. The first members are those of ``ControllerTask``.
+    """One host's rotation during one task. ``connection`` is that of ``host``.
 
     Attributes:
         expected: The archived keys that the vault expects on the host; None if they must be read again.
+        key_inspection, archive_facts: The inspections that are attached for the current step, if any.
         planned: By key reference, the plan from the latest inspection.
         advice: By key reference, the renewal information of its ACME server.
         sharers: By key ID, the hosts of the play that have or had a key that is not archived.
@@ -54,20 +64,15 @@ class RotationState:
     """
 
     params: Options = field(repr=False)
-    host: str
-    hosts: Sequence[str]
-    read_shared_keys: ReadSharedKeys
-    vault: Vault | None
-    policy: object = field(repr=False)
-    check_mode: bool
-    playbook_dir: str
-    show: Callable[[str], None]
+    host: ManagedHost
     expected: Mapping[str, str] | None
     criteria: Criteria
     items: RotationItems
     progress: Progress
-    calls: RotationCalls
+    connection: RotationConnection
     inspections: Inspections
+    key_inspection: KeyInspection | None = None
+    archive_facts: Inspection[key_archive.FactsReply, key_archive.FactsRow] | None = None
     planned: dict[str, PlannedKey] = field(default_factory=dict)
     advice: Mapping[str, RenewalAdvice] = field(default_factory=dict)
     sharers: Mapping[str, Sharers] = field(default_factory=dict)
@@ -99,6 +104,22 @@ class RotationState:
         key_ids.update({key: planned.row["key_id"] for key, planned in self.planned.items()})
         return lost_keys.list_reserved(key_ids)
 
+    def build_placement(self) -> Placement:
+        """Return what the next operation must know about the locations of the host's keys."""
+        return Placement(self.expected, reserved_locations=self.list_reserved())
+
+    def take_key_inspection(self) -> InspectionReport | None:
+        """End the inspection of the step's keys, and return its reply if that is current."""
+        inspection = self.key_inspection
+        self.key_inspection = None
+        return inspection.detach() if inspection else None
+
+    def take_archive_facts(self) -> HostReply[key_archive.FactsReply, key_archive.FactsRow] | None:
+        """End the inspection of the keys to archive, and return its reply if that is current."""
+        inspection = self.archive_facts
+        self.archive_facts = None
+        return inspection.detach() if inspection else None
+
     def select(self, *steps: NextStep) -> list[PlannedKey]:
         """Return the keys whose next step is one of these. A key that this run has replaced is only finished."""
         selected = []
@@ -112,17 +133,17 @@ class RotationState:
     def inspect(self, keys: Sequence[str]) -> None:
         """Read the host's present description of these keys, from the last call if that has returned it."""
         items = self.list_items(keys)
-        self.calls.watch(items)
-        reply = self.calls.take_reply("keys")
+        self.connection.watch(items)
+        reply = self.take_key_inspection()
         if reply:
             attached = self.list_items(row["key"] for row in reply.results if row["key"] in self.items.rotated)
             self.inspections.add(attached, reply)
             return
 
-        def inspect_some(some: Sequence[Any]) -> TaskResult:
-            some_reply = self.calls.bind("key_rotation", some)(key_rotation.INSPECT.name)
+        def inspect_some(some: Sequence[key_rotation.KeyItem]) -> Outcome[None]:
+            some_reply = self.connection.call(key_rotation.INSPECT, None, keys=list(some))
             self.inspections.add(some, some_reply)
-            return {"changed": False, "warnings": some_reply.warnings}
+            return Outcome(warnings=some_reply.warnings)
 
         self.run_isolated(items, inspect_some)
 
@@ -135,7 +156,9 @@ class RotationState:
     def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
         """Return the plans of these keys, without keeping them."""
         criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
-        return planned_keys.plan_all(inspected, criteria, self.vault, self.host, self.hosts, self.read_shared_keys)
+        return planned_keys.plan_all(
+            inspected, criteria, self.host.vault, self.host.name, self.host.all_names, self.host.read_shared_keys
+        )
 
     def accept_plans(self, keys: Iterable[str]) -> None:
         """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""
@@ -168,16 +191,17 @@ class RotationState:
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
         )
 
-    def begin_step(self, keys: Sequence[str], last_module: str | None = None) -> None:
-        """Watch the keys of the next step, and have its calls, or those of its last module, inspect them again."""
+    def begin_step(self, keys: Sequence[str], last_steps: Collection[AnyStep] | None = None) -> None:
+        """Watch the keys of the next step, and have its calls, or those with its ``last_steps``, inspect them again."""
         items = self.list_items(keys)
-        self.calls.watch(items)
-        if not self.check_mode:
-            self.calls.attach("keys", build_step("key_rotation", key_rotation.INSPECT.name, items), last_module)
+        self.connection.watch(items)
+        if not self.host.check_mode:
+            self.take_key_inspection()
+            self.key_inspection = self.connection.attach(key_rotation.INSPECT, None, items, after=last_steps)
 
     def end_step(self, keys: Sequence[str]) -> None:
         """Plan the keys of a step again. In check mode nothing has changed."""
-        if not self.check_mode:
+        if not self.host.check_mode:
             self.refresh(keys)
 
     def refresh(self, keys: Sequence[str]) -> None:
@@ -187,9 +211,12 @@ class RotationState:
         self.accept_plans(keys)
 
     def run_isolated(
-        self, items: Sequence[Any], work: Callable[[Sequence[Any]], TaskResult], owners: Mapping[str, str] | None = None
-    ) -> list[Any]:
-        """Run a module for the items, stop the keys that fail, and return the result rows.
+        self,
+        items: Sequence[ItemT],
+        work: Callable[[Sequence[ItemT]], Outcome[RowT]],
+        owners: Mapping[str, str] | None = None,
+    ) -> Sequence[RowT]:
+        """Run an operation for the items, stop the keys that fail, and return its rows.
 
         Args:
             owners: By the location of a successor or predecessor, the key to which its item belongs.
@@ -197,20 +224,18 @@ class RotationState:
         Raises:
             HostFailed: The failure is not that of a key.
         """
-        if not items:
-            return []
-        outcome = isolation.run_isolated(items, work)
-        self.absorb(outcome.result)
-        if outcome.is_fatal:
-            raise HostFailed(outcome.result)
-        self.fail_all(outcome.errors, owners or {})
-        return list(outcome.result.get("results", ()))
+        isolated = isolation.run_isolated(Outcome, items, work)
+        self.absorb(isolated.outcome)
+        if isolated.is_fatal:
+            raise HostFailed(isolated.outcome.build_result())
+        self.fail_all(isolated.errors, owners or {})
+        return isolated.outcome.rows
 
-    def absorb(self, result: TaskResult) -> None:
-        """Add a module's changes and warnings to the task's."""
-        self.diff += result.get("diff", ())
-        self.warnings += result.get("warnings", ())
-        if result.get("changed"):
+    def absorb(self, outcome: Outcome[Any]) -> None:
+        """Add an operation's changes and warnings to the task's."""
+        self.diff += outcome.diff
+        self.warnings += outcome.warnings
+        if outcome.changed:
             self.changed = True
             self.expected = None
 
@@ -227,7 +252,9 @@ class RotationState:
         # An order would replace the other run's certificate, and neither run would notify the services of that.
         requests = self.progress.requests
         requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
-        self.warnings.append(f"{self.host}: another run has changed {key} meanwhile, so this run leaves it to that one")
+        self.warnings.append(
+            f"{self.host.name}: another run has changed {key} meanwhile, so this run leaves it to that one"
+        )
 
     def mark_replaced(self, key: str, outcome: str) -> None:
         """Record that a key is ``renewed``; or, in check mode, that it would be that, ``rotated`` or ``waiting``."""
@@ -237,7 +264,7 @@ class RotationState:
         progress.outcome = outcome
         progress.is_replaced = True
         progress.is_served = False
-        if self.check_mode:
+        if self.host.check_mode:
             self.changed = True
 
     def predict_rotation(self, key: str) -> None:

@@ -6,25 +6,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, private_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, generation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    kept_predecessors,
+    recorded_names,
+    switching,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import build_step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import InspectionReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
-def switch(state: RotationState, modules: Modules) -> None:
+def switch(state: RotationState) -> None:
     """Activate the successors that are ready, and complete the switches that an earlier run has begun."""
     planned = [key for key in state.select(NextStep.SWITCH, NextStep.FINISH) if _needs_switch(state, key)]
     if not planned:
@@ -35,15 +40,15 @@ def switch(state: RotationState, modules: Modules) -> None:
     attach_archive_facts(state, archive_items, is_stable=False)
 
     activated = {key.key for key in planned if key.plan.step is NextStep.SWITCH}
-    for row in _run_rotation(state, modules, keys, "switched"):
+    for row in _run_rotation(state, keys, switching.switch):
         progress = state.progress.of(row["key"])
         if row["changed"] and not progress.is_stopped:
             progress.key_id = row["key_id"]
             progress.is_served = False
             progress.is_confirmed = False
             progress.is_replaced |= row["key"] in activated
-            progress.outcome = "rotated" if state.check_mode else ""
-    record_certificates(state, modules, archive_items)
+            progress.outcome = "rotated" if state.host.check_mode else ""
+    record_certificates(state, archive_items)
 
 
 def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
@@ -58,7 +63,7 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
 
     The declared algorithm and usage may have changed since an earlier run activated a key.
     """
-    if state.check_mode:
+    if state.host.check_mode:
         return []
     new_algorithms = {}
     for key in planned:
@@ -69,17 +74,17 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
     return state.items.list_archive_items(new_algorithms)
 
 
-def record_certificates(state: RotationState, modules: Modules, items: Sequence[Any]) -> None:
+def record_certificates(state: RotationState, items: Sequence[Any]) -> None:
     """Add the new certificates to the archive records. A failure does not keep the services from the new key."""
     active = state.list_open(item["key"] for item in items)
     if len(active) != len(items):
-        state.calls.take("archive")
-    archive(state, modules, [item for item in items if item["key"] in active], skips_refused=False)
+        state.take_archive_facts()
+    archive(state, [item for item in items if item["key"] in active], skips_refused=False)
     for key in active:
         state.progress.of(key).is_stopped = False
 
 
-def finish(state: RotationState, modules: Modules) -> bool:
+def finish(state: RotationState) -> bool:
     """Finish the switches that need no notification, or have had it; return whether there were any."""
     keys = []
     for planned in state.select(NextStep.FINISH):
@@ -87,10 +92,10 @@ def finish(state: RotationState, modules: Modules) -> bool:
         has_no_audience = key in state.switched and not state.needs_notification(key)
         if has_no_audience or state.progress.of(key).is_confirmed:
             keys.append(key)
-    if not keys or state.check_mode:
+    if not keys or state.host.check_mode:
         return False
 
-    for row in _run_rotation(state, modules, keys, "announced"):
+    for row in _run_rotation(state, keys, switching.finish):
         progress = state.progress.of(row["key"])
         progress.is_confirmed = False
         progress.is_served = False
@@ -111,12 +116,16 @@ def _allow_another_successor(state: RotationState, key: str) -> None:
     state.prepared.discard(key)
 
 
-def _run_rotation(state: RotationState, modules: Modules, keys: Sequence[str], goal: str) -> list[key_rotation.Row]:
-    """Run the module key_rotation with ``state: goal`` for these keys, plan them again, and return its rows."""
+def _run_rotation(
+    state: RotationState,
+    keys: Sequence[str],
+    operation: Callable[[switching.Switching, InspectionReport | None], switching.Switched],
+) -> Sequence[key_rotation.Row]:
+    """Run an operation of key_rotation for these keys, plan them again, and return its rows."""
 
-    def work(items: Sequence[Any]) -> TaskResult:
+    def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
         inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
-        return modules.rotate(items, goal, inspection)
+        return operation(switching.Switching(state.host, items, state.expected, state.partners), inspection)
 
     state.begin_step(keys)
     rows = state.run_isolated(state.list_items(keys), work)
@@ -130,23 +139,23 @@ def continue_after_discarding(state: RotationState) -> None:
     state.criteria = replace(state.criteria, key_ids=state.criteria.key_ids | key_ids)
 
 
-def discard(state: RotationState, modules: Modules) -> None:
+def discard(state: RotationState) -> None:
     """Remove the successors that must not be used. A decryption key is archived first, so that it can be removed."""
     planned = [key for key in state.select(NextStep.DISCARD) if key.key not in state.discarded]
     if not planned:
         return
     keys = [key.key for key in planned]
     state.discarded.update(keys)
-    state.calls.watch(state.list_items(keys))
+    state.connection.watch(state.list_items(keys))
 
     archive_items = []
     for key in planned:
         for item in build_lists(state, key).get("key_archive", []):
             archive_items.append(derived_items.build_outgoing_item(item, key.row["next_algorithm"]))
     owners = {key.row["next"]: key.key for key in planned}
-    archived = archive(state, modules, archive_items, skips_refused=True, owners=owners)
+    archived = archive(state, archive_items, skips_refused=True, owners=owners)
     # Check mode seals nothing, so private_key would refuse to remove these keys for lack of an archive.
-    unsealed = {row["key"] for row in archived if state.check_mode and _is_new_archive(row)}
+    unsealed = {row["key"] for row in archived if state.host.check_mode and _is_new_archive(row)}
 
     removals = {}
     for location in state.list_open(keys):
@@ -154,9 +163,9 @@ def discard(state: RotationState, modules: Modules) -> None:
         if row["next"] not in unsealed:
             removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
     state.begin_step(keys)
-    _remove(state, modules, removals)
+    _remove(state, removals)
     state.end_step(keys)
-    if state.check_mode:
+    if state.host.check_mode:
         for location in keys:
             state.predict_rotation(location)
 
@@ -166,10 +175,10 @@ def _is_new_archive(row: key_archive.Row) -> bool:
     return row["changed"] and row["sealed_key"] is None
 
 
-def retire(state: RotationState, modules: Modules) -> None:
+def retire(state: RotationState) -> None:
     """Remove the predecessors that are due for removal and recoverable."""
     planned = [state.planned[key] for key in state.list_open(state.planned)]
-    state.warnings += modules.keep_unrecoverable(planned)
+    state.warnings += kept_predecessors.keep_unrecoverable(state.host.vault, state.params["recovery_groups"], planned)
     done = {old["key"] for old in state.progress.removed}
     removals = {}
     for key in planned:
@@ -179,13 +188,13 @@ def retire(state: RotationState, modules: Modules) -> None:
     if not removals:
         return
 
-    state.calls.watch(state.list_items(removals))
-    removed = _remove(state, modules, removals)
+    state.connection.watch(state.list_items(removals))
+    removed = _remove(state, removals)
     for due in removals.values():
         state.progress.removed += [old for old in due if old["key"] in removed]
 
 
-def _remove(state: RotationState, modules: Modules, removals: Mapping[str, Sequence[Mapping[str, Any]]]) -> set[str]:
+def _remove(state: RotationState, removals: Mapping[str, Sequence[Mapping[str, Any]]]) -> set[str]:
     """Remove successors or predecessors, given by the key to which they belong; return the removed locations."""
     items = []
     owners = {}
@@ -193,14 +202,19 @@ def _remove(state: RotationState, modules: Modules, removals: Mapping[str, Seque
         for row in rows:
             items.append(state.items.build_removal_item(key, row))
             owners[row["key"]] = key
-    return {row["key"] for row in state.run_isolated(items, modules.remove, owners) if row["changed"]}
+
+    def remove(some: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
+        groups = state.params["recovery_groups"]
+        return generation.generate(generation.Generation(state.host, some, groups, state.build_placement()))
+
+    return {row["key"] for row in state.run_isolated(items, remove, owners) if row["changed"]}
 
 
 def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
     """Return a key's items for the steps of provisioned_keys; stop the key and return none if they are invalid."""
     try:
         if state.items.has_unknown_names(key.key):
-            names = recorded_names.read(state.vault, state.host, key.key, key.row["key_id"], key.row["leaf"])
+            names = recorded_names.read(state.host.vault, state.host.name, key.key, key.row["key_id"], key.row["leaf"])
             state.items.fill_names(key.key, names)
             state.progress.names[key.key] = names
         return state.items.build_lists(key)
@@ -212,23 +226,29 @@ def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
 def attach_archive_facts(state: RotationState, items: Sequence[Any], is_stable: bool) -> None:
     """Have the next calls return what ``archive`` needs to know about these items."""
     if items:
-        reserved = lost_keys.find_reserved(state.vault, state.host, state.list_reserved(), state.expected)
+        reserved = lost_keys.find_reserved(state.host.vault, state.host.name, state.list_reserved(), state.expected)
         request = key_archive.FactsRequest(belongs=[], reserved=reserved)
-        step = build_step("key_archive", key_archive.FACTS.name, items, request)
-        state.calls.attach("archive", step, is_stable=is_stable)
+        state.take_archive_facts()
+        state.archive_facts = state.connection.attach(key_archive.FACTS, request, items, is_stable=is_stable)
 
 
 def archive(
     state: RotationState,
-    modules: Modules,
     items: Sequence[Any],
     skips_refused: bool,
     owners: Mapping[str, str] | None = None,
-) -> list[key_archive.Row]:
-    """Run key_archive with the facts that an earlier call has fetched for exactly these items; return its rows."""
-    facts = state.calls.take_reply("archive")
+) -> Sequence[key_archive.Row]:
+    """Archive keys with the facts that an earlier call has fetched for exactly these items; return the rows."""
+    facts = state.take_archive_facts()
 
-    def work(some: Sequence[Any]) -> TaskResult:
-        return modules.archive(some, facts if len(some) == len(items) else None, skips_refused)
+    def work(some: Sequence[key_archive.KeyItem]) -> Outcome[key_archive.Row]:
+        settings = state.items.archive_settings.copy()
+        if skips_refused:
+            settings["on_refusal"] = "skip"
+        job = archiving.Archiving(state.host, some, settings, state.build_placement(), Sealer(state.host.connection))
+        try:
+            return archiving.archive(job, facts if len(some) == len(items) else None)
+        finally:
+            state.connection.send_queued()  # the receipts
 
     return state.run_isolated(items, work, owners)

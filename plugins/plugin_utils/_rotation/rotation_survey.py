@@ -16,9 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
@@ -28,26 +28,39 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import build_step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, managed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
+_ServiceInspection = Inspection[key_services.UpdateReply, key_services.Row]
+_ExportInspection = Inspection[None, key_export_info.Row]
+
 
 def survey(state: RotationState, peers: Peers) -> None:
     """Inspect and plan the keys that the run has not stopped."""
+    services = None
+    exports = None
     if state.list_open():
-        host_states.require_in_service(state.vault, state.host)
+        host_states.require_in_service(state.host.vault, state.host.name)
         _look_after_issuers(state, peers)
         if not state.criteria.compromised:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
-        _attach_inspections(state)
-    undeclared = _attach_undeclared(state)
+        services = _attach_services(state)
+        exports = _attach_exports(state)
+    certificate_paths = _find_undeclared(state)
+    undeclared = None
+    if certificate_paths:
+        undeclared = state.connection.attach(CERTIFICATES, certificate_paths, [], is_stable=True)
+
     state.inspect(state.list_open())
-    _warn_of_undeclared(state, undeclared)
-    _read_services(state)
-    _note_delivered(state)
+    if undeclared:
+        reply = undeclared.detach() or state.connection.call(CERTIFICATES, certificate_paths, keys=[])
+        _warn_of_undeclared(state, certificate_paths, reply.relay)
+    if services:
+        _read_services(state, services)
+    if exports:
+        _note_delivered(state, exports)
     if state.progress.is_first and state.criteria.compromised:
         _excuse_unreadable(state)
     _evaluate_refusals(state)
@@ -76,7 +89,7 @@ def _stop_departed(state: RotationState) -> None:
     """Stop the keys of owners who have left. That is a failure if a key was named or stolen, or has services."""
     open_keys = set(state.list_open())
     items = [item for item in state.items.owned if item.location in open_keys]
-    for item, person in declared_owners.find_departed(state.vault, items).items():
+    for item, person in declared_owners.find_departed(state.host.vault, items).items():
         message = declared_owners.explain_departure(item, person)
         if state.params["only"] or state.criteria.compromised or item.has_services:
             state.progress.fail(item.location, OwnerRefused(message))
@@ -92,38 +105,44 @@ def _look_after_issuers(state: RotationState, peers: Peers) -> None:
         issuer = state.items.get_issuer(key)
         if issuer:
             issuers[key] = issuer
-    state.upkeep = issuer_upkeep.inspect(issuers, state.playbook_dir, state.criteria.now)
+    state.upkeep = issuer_upkeep.inspect(issuers, state.host.playbook_dir, state.criteria.now)
     if not state.progress.is_first or state.criteria.compromised:
         return
 
-    issuer_upkeep.renew_crls(state.upkeep, issuers, state.vault, state.playbook_dir, state.check_mode, peers.scope)
+    issuer_upkeep.renew_crls(
+        state.upkeep, issuers, state.host.vault, state.host.playbook_dir, state.host.check_mode, peers.scope
+    )
     state.warnings += state.upkeep.warnings
     state.progress.errors.update(state.upkeep.errors)
     state.progress.crls = state.upkeep.needs_task
     for path in state.upkeep.renewed_crls:
         state.changed = True
-        state.show(escape_controls(f"The CRL {path} {'would be' if state.check_mode else 'was'} renewed."))
+        state.host.show(escape_controls(f"The CRL {path} {'would be' if state.host.check_mode else 'was'} renewed."))
 
 
-def _attach_inspections(state: RotationState) -> None:
-    """Have the run's first call also report on the services and on delivered keys."""
-    if not state.progress.is_first:
-        return
+def _attach_services(state: RotationState) -> _ServiceInspection | None:
+    """Have the run's first call also report on the services, if there are any."""
     served = [item for key, item in state.items.served.items() if not state.progress.of(key).is_stopped]
-    if served:
-        step = build_step("key_services", key_services.UPDATE.name, served, predict=True)
-        state.calls.attach("services", step, is_stable=True)
+    if not (state.progress.is_first and served):
+        return None
+    return state.connection.attach(key_services.UPDATE, None, served, is_stable=True, predicting=True)
+
+
+def _attach_exports(state: RotationState) -> _ExportInspection | None:
+    """Have the run's first call also report on the keys that are delivered to their owners, if there are any."""
     exports = [item for item in state.params["exports"] if item["key"] in state.items.rotated]
-    if exports:
-        state.calls.attach("exports", build_step("key_export_info", None, exports), is_stable=True)
+    if not (state.progress.is_first and exports):
+        return None
+    return state.connection.attach(key_export_info.DEFAULT, None, exports, is_stable=True)
 
 
-def _read_services(state: RotationState) -> None:
+def _read_services(state: RotationState, inspection: _ServiceInspection) -> None:
     """Keep the host's report on the services. Without one, none of their keys is changed."""
-    reply = state.calls.take("services")
-    if isinstance(reply, HostFailed):
+    failure = inspection.failure
+    reply = inspection.detach()
+    if failure:
         for key in state.items.served:
-            state.progress.fail(key, {"class": reply.result["error_class"], "message": str(reply)})
+            state.progress.fail(key, {"class": failure.result["error_class"], "message": str(failure)})
     elif reply:
         state.service_rows = {row["key"]: row for row in reply.results}
         if not reply.relay["current"]:
@@ -144,7 +163,7 @@ def _excuse_unreadable(state: RotationState) -> None:
         row = state.service_rows.get(key)
         is_served_stolen = row is not None and row["old_key_id"] in state.criteria.compromised
         if progress.error and key not in state.inspections.rows and not is_served_stolen:
-            state.warnings.append(f"{state.host}: {key} is left as it is: {progress.error['message']}")
+            state.warnings.append(f"{state.host.name}: {key} is left as it is: {progress.error['message']}")
             progress.error = None
             _exclude(state, key)
 
@@ -162,42 +181,41 @@ def _evaluate_refusals(state: RotationState) -> None:
             state.leave(key)
 
 
-def _note_delivered(state: RotationState) -> None:
-    reply = state.calls.take("exports")
-    if isinstance(reply, HostFailed):
-        state.warnings.append(f"keyops_exports: delivered keys may be reported as missing: {reply}")
+def _note_delivered(state: RotationState, inspection: _ExportInspection) -> None:
+    failure = inspection.failure
+    reply = inspection.detach()
+    if failure:
+        state.warnings.append(f"keyops_exports: delivered keys may be reported as missing: {failure}")
     elif reply:
         for row in reply.results:
             if row["state"] == "delivered":
                 state.progress.of(row["key"]).outcome = "delivered"
 
 
-def _attach_undeclared(state: RotationState) -> Mapping[str, str]:
-    """Have the first call return the certificates of the managed keys that the task lacks; return their paths."""
+def _find_undeclared(state: RotationState) -> dict[str, str]:
+    """Return, in the run's first task, the certificate paths of the managed keys that it lacks."""
     params = state.params
-    if state.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
+    if state.host.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
         return {}
     try:
-        undeclared = managed_keys.find_undeclared(state.vault, state.host, [item["key"] for item in params["keys"]])
+        undeclared = managed_keys.find_undeclared(
+            state.host.vault, state.host.name, [item["key"] for item in params["keys"]]
+        )
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return {}
-    if not undeclared or host_states.read(state.vault, state.host).is_out_of_service:
+    if not undeclared or host_states.read(state.host.vault, state.host.name).is_out_of_service:
         return {}
-    state.calls.attach("undeclared", build_step("rotated_keys", CERTIFICATES.name, [], undeclared), is_stable=True)
     return undeclared
 
 
-def _warn_of_undeclared(state: RotationState, certificate_paths: Mapping[str, str]) -> None:
+def _warn_of_undeclared(
+    state: RotationState, certificate_paths: Mapping[str, str], certificates: Mapping[str, str]
+) -> None:
     """Warn of each managed key that the task does not declare and that is due, or whose dates are unknown."""
-    if not certificate_paths:
-        return
-    reply = state.calls.take_reply("undeclared")
-    if reply is None:
-        reply = state.calls.bind("rotated_keys", [])(CERTIFICATES.name, certificate_paths)
     declared_paths = {item["certificate"] for item in state.items.rotated.values()}
     for key, path in sorted(certificate_paths.items()):
         # After an item's key has moved, as when a typing error is corrected, the certificate is the new key's.
-        text = None if path in declared_paths else reply.relay.get(key)
+        text = None if path in declared_paths else certificates.get(key)
         state.undeclared[key] = text
         if text is None:
             continue
@@ -207,8 +225,8 @@ def _warn_of_undeclared(state: RotationState, certificate_paths: Mapping[str, st
         finding = reasons or f"{path} cannot be read as its certificate"
         state.warnings.append(
             escape_controls(
-                f"{state.host}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and {finding}. "
-                "Add it to keyops_keys in the inventory, or run the role rotate where it is declared"
+                f"{state.host.name}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and "
+                f"{finding}. Add it to keyops_keys in the inventory, or run the role rotate where it is declared"
             )
         )
 
@@ -235,7 +253,7 @@ def _was_renewed_by_tasks(state: RotationState, planned: PlannedKey) -> bool:
     progress = state.progress.of(planned.key)
     if progress.asked is None or progress.is_replaced:
         return False
-    return planned.row["state"] == "current" and state.calls.fingerprints[planned.key] != progress.asked
+    return planned.row["state"] == "current" and state.connection.fingerprints[planned.key] != progress.asked
 
 
 def must_wait(state: RotationState, peers: Peers) -> bool:
@@ -247,7 +265,9 @@ def must_wait(state: RotationState, peers: Peers) -> bool:
         _require_known_key_ids(state, peers)
 
     has_work = bool(state.select(*(step for step in NextStep if step is not NextStep.NONE)))
-    progress.requests.creates_vault = has_work and isinstance(state.vault, EmptyVault) and not state.check_mode
+    progress.requests.creates_vault = (
+        has_work and isinstance(state.host.vault, EmptyVault) and not state.host.check_mode
+    )
     needs_peers = not all(progress.key_ids.values()) or bool(_list_unarchived_decryption_keys(state))
     return progress.requests.creates_vault or (needs_peers and peers.exist)
 
@@ -306,4 +326,4 @@ def show_plans(state: RotationState) -> None:
             continue
         progress.is_shown = True
         reasons = plan.describe_reasons() or "an earlier run has started that"
-        state.show(escape_controls(f"{state.host}: {key} is to be {plan.step.value}: {reasons}"))
+        state.host.show(escape_controls(f"{state.host.name}: {key} is to be {plan.step.value}: {reasons}"))

@@ -23,15 +23,19 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import fresh_successors, switch_guard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    fresh_successors,
+    switch_guard,
+    switching,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
     FIRST_PASS,
@@ -58,7 +62,7 @@ def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None
     for key in _list_shared(state):
         if peers.exist and not is_in_lockstep and key.plan.step in _REPLACING_STEPS and not key.plan.is_banned:
             progress.fail(key.key, _explain_strategy(key))
-        elif not state.check_mode:
+        elif not state.host.check_mode:
             _catch_up(state, key)
 
 
@@ -92,16 +96,16 @@ def _catch_up(state: RotationState, key: PlannedKey) -> None:
 def _record_owed_replacement(state: RotationState, key: PlannedKey) -> None:
     """Note that this host's key is replaced too, if the others have switched without it."""
     row = key.row
-    if state.vault is None or row["other_key_id"] is None or row["state"] == "switched":
+    if state.host.vault is None or row["other_key_id"] is None or row["state"] == "switched":
         return
-    for note in key_notes.read_replacements(state.vault, [row["other_key_id"]]):
+    for note in key_notes.read_replacements(state.host.vault, [row["other_key_id"]]):
         if note["successor"] == row["key_id"]:
             replacement: Any = {"key": key.key, "key_id": row["key_id"], "old_key_id": row["other_key_id"]}
-            key_notes.add_replacements(state.vault, state.host, [replacement])
+            key_notes.add_replacements(state.host.vault, state.host.name, [replacement])
             return
 
 
-def agree(state: RotationState, modules: Modules) -> None:
+def agree(state: RotationState) -> None:
     """Have the host record that it is ready for the successors of its shared keys."""
     _record_fresh_successors(state)
     keys = []
@@ -113,8 +117,9 @@ def agree(state: RotationState, modules: Modules) -> None:
     if not keys:
         return
 
-    def work(items: Sequence[Any]) -> TaskResult:
-        return modules.agree(items, state.inspections.build_reply(item["key"] for item in items))
+    def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
+        job = switching.Switching(state.host, items, state.expected)
+        return switching.agree(job, state.inspections.build_reply(item["key"] for item in items))
 
     state.begin_step(keys)
     state.run_isolated(state.list_items(keys), work)
@@ -124,32 +129,32 @@ def agree(state: RotationState, modules: Modules) -> None:
 def _record_fresh_successors(state: RotationState) -> None:
     for location in state.progress.shared:
         key = state.planned.get(location)
-        if state.vault and key and key.plan.is_banned and key.row["next_key_id"] in state.progress.fresh_key_ids:
-            fresh_successors.record(state.vault, str(key.row["key_id"]), str(key.row["next_key_id"]))
+        if state.host.vault and key and key.plan.is_banned and key.row["next_key_id"] in state.progress.fresh_key_ids:
+            fresh_successors.record(state.host.vault, str(key.row["key_id"]), str(key.row["next_key_id"]))
 
 
 def _name_switch(state: RotationState, key: PlannedKey) -> str:
     """Return the value of ``Progress.shared`` with which a host states that it is ready for a key's switch."""
-    return str(key.row["key_id"] if state.check_mode else key.row["next_key_id"])
+    return str(key.row["key_id"] if state.host.check_mode else key.row["next_key_id"])
 
 
 def decide(state: RotationState, peers: Peers) -> None:
     """In the last pass, release the shared keys whose hosts are all ready for the switch, and stop the others."""
-    if state.vault is None or state.progress.shared_pass != SWITCHING_PASS:
+    if state.host.vault is None or state.progress.shared_pass != SWITCHING_PASS:
         return
     for key in _list_shared(state):
         if not _is_prepared(state, key):
             continue
         key_id = str(key.row["key_id"])
-        users = token_users.find(state.vault, [key_id], state.hosts)[key_id] - {state.host}
-        sharers = switch_guard.select_sharers(key.inspected.item, users, state.read_shared_keys)
+        users = token_users.find(state.host.vault, [key_id], state.host.all_names)[key_id] - {state.host.name}
+        sharers = switch_guard.select_sharers(key.inspected.item, users, state.host.read_shared_keys)
         if sharers and not key.plan.is_banned and _wait_for_sharers(state, key, sharers, peers):
             continue
 
         state.partners[key.key] = sharers
-        if not state.check_mode:
-            for host in (state.host, *sharers):
-                token_users.record_successor(state.vault, host, key.key, key_id, str(key.row["next_key_id"]))
+        if not state.host.check_mode:
+            for host in (state.host.name, *sharers):
+                token_users.record_successor(state.host.vault, host, key.key, key_id, str(key.row["next_key_id"]))
         elif key.plan.step is NextStep.SWITCH:
             state.mark_replaced(key.key, "rotated")
 
@@ -157,7 +162,7 @@ def decide(state: RotationState, peers: Peers) -> None:
 def _is_prepared(state: RotationState, key: PlannedKey) -> bool:
     """Return whether this host has all that it needs for a key's successor; in check mode, whether it would have."""
     progress = state.progress.of(key.key)
-    if state.check_mode and progress.outcome == "rotated":
+    if state.host.check_mode and progress.outcome == "rotated":
         return key.plan.step in _REPLACING_STEPS
     return key.plan.step is NextStep.SWITCH and not (progress.is_replaced or state.is_waiting_for_issuer(key.key))
 
@@ -171,9 +176,9 @@ def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[s
     if not (absent or unready):
         if state.progress.shared[key.key] == switch:
             return False
-        unready = [state.host]  # it got ready too late, so the others may already have stopped
+        unready = [state.host.name]  # it got ready too late, so the others may already have stopped
 
-    has_switched = not state.check_mode and state.progress.shared[key.key] == key.row["key_id"]
+    has_switched = not state.host.check_mode and state.progress.shared[key.key] == key.row["key_id"]
     message = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
     progress = state.progress.of(key.key)
     progress.awaited = sorted([*absent, *unready])
@@ -182,7 +187,7 @@ def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[s
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
-        state.warnings.append(f"{escape_controls(state.host)}: {message}")
+        state.warnings.append(f"{escape_controls(state.host.name)}: {message}")
     return True
 
 
@@ -228,10 +233,10 @@ def end_task(state: RotationState) -> None:
     progress.shared = dict.fromkeys(progress.shared, "")
     keys = _list_shared(state)
     for key in keys:
-        if state.check_mode and key.plan.step is NextStep.FINISH:  # its prediction is complete
+        if state.host.check_mode and key.plan.step is NextStep.FINISH:  # its prediction is complete
             progress.of(key.key).is_stopped = True
         # Check mode cannot show a host the successor that another would generate.
-        is_presumed_ready = state.check_mode and progress.of(key.key).outcome != "waiting"
+        is_presumed_ready = state.host.check_mode and progress.of(key.key).outcome != "waiting"
         if is_presumed_ready or _is_prepared(state, key):
             progress.shared[key.key] = _name_switch(state, key)
     has_work = bool(keys) if progress.shared_pass == FIRST_PASS else any(progress.shared.values())

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import (
     INSTALL_SUPPLIED,
     REMOVE_SUPPLIED,
@@ -22,28 +22,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_modules import Modules
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
-def install(state: RotationState, modules: Modules) -> None:
+def install(state: RotationState) -> None:
     """Install the supplied certificates that the plans call for, and add them to the keys' archive records."""
     planned = [key for key in state.select(NextStep.CERTIFY) if not key.inspected.options.can_certify]
     for key in planned:
         verdict = key.row["supplied"]
         state.warnings += verdict.warnings
-        if not state.check_mode:
+        if not state.host.check_mode:
             _note_certificate(state, verdict.der)  # first, so that a compromise finds it
             _run_step(state, key, INSTALL_SUPPLIED)
         state.mark_replaced(key.key, "renewed")
         state.end_step([key.key])
-    if planned and not state.check_mode:
+    if planned and not state.host.check_mode:
         algorithms = {key.key: key.row["algorithm"] for key in planned}
-        rotation_steps.record_certificates(state, modules, state.items.list_archive_items(algorithms))
+        rotation_steps.record_certificates(state, state.items.list_archive_items(algorithms))
 
 
 def remove_installed(state: RotationState) -> None:
@@ -52,7 +52,7 @@ def remove_installed(state: RotationState) -> None:
         key = state.planned[location]
         if not is_installed(key) or _awaits_services(state, location):
             continue
-        if state.check_mode:
+        if state.host.check_mode:
             state.changed = True
         else:
             _run_step(state, key, REMOVE_SUPPLIED)
@@ -71,18 +71,17 @@ def _awaits_services(state: RotationState, key: str) -> bool:
 
 
 def _note_certificate(state: RotationState, der: bytes) -> None:
-    certificate = key_notes.parse_certificate(state.host, der)
-    if state.vault is not None and certificate is not None:
-        key_notes.add_certificates(state.vault, [certificate])
+    certificate = key_notes.parse_certificate(state.host.name, der)
+    if state.host.vault is not None and certificate is not None:
+        key_notes.add_certificates(state.host.vault, [certificate])
 
 
 def _run_step(state: RotationState, key: PlannedKey, step: Step[SuppliedRequest, None, Any]) -> None:
     """Run a step for one key's supplied certificate, and stop the key if it fails."""
     request = SuppliedRequest(key_id=str(key.row["key_id"]), digest=key.row["supplied"].digest)
 
-    def work(items: Sequence[Any]) -> TaskResult:
-        reply = state.calls.bind("rotated_keys", items)(step.name, request)
-        return {"changed": reply.changed, "results": reply.results, "warnings": reply.warnings}
+    def work(items: Sequence[KeyItem]) -> Outcome[Any]:
+        return Outcome.of_reply(state.connection.call(step, request, keys=list(items)))
 
     state.begin_step([key.key])
     for row in state.run_isolated(state.list_items([key.key]), work):

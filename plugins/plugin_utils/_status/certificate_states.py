@@ -21,20 +21,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     due_dates,
+    due_reasons,
     engine_dates,
     observed_cas,
     observed_keys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+    Criteria,
+    InstalledCertificate,
+    KeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
     Certificate,
     ObservedKey,
     ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
-    Criteria,
-    InstalledCertificate,
-    KeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
     bans,

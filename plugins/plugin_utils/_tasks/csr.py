@@ -2,127 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of csr: enforce the policy and confirm archives before the host writes its CSRs.
-
-1. With a policy, anything that it forbids is refused before anything changes.
-2. The host writes the CSRs. With a vault, it first reports the nonsigning keys that would be certified because it has
-   a receipt for their archive, and writes nothing until the vault has confirmed those archives.
-"""
+"""The controller side of csr (_operations/requesting.py)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.requesting import Requesting, request
 
 
-def run(
-    task: ControllerTask[protocol.Options],
-    predicted: HostReply[None, protocol.Row] | None = None,
-    confirmed: Mapping[str, str] | None = None,
-) -> TaskResult:
-    """Check the requested CSRs against any configured key policy, have the host write them, and return the result.
-
-    Args:
-        predicted: The host's reply if the module has just run in check mode, so that it need not run that way again.
-        confirmed: By key ID, the digests of the encrypted copies of keys that this task has just archived. These need
-            not be looked up in the vault.
-    """
-    warnings: list[str] = []
-    if task.policy is not None:
-        # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
-
-        items = task.params["keys"]
-        policy_enforcement.check_csrs(task.policy, items, items)  # 1
-        if predicted is None:
-            predicted = task.call(protocol.WRITE, None, predicting=True)
-        warnings = policy_enforcement.check_csrs(task.policy, items, predicted.results)
-
-    only_predicts = task.check_mode and task.vault is None
-    if predicted and (only_predicts or _is_prediction_final(predicted)):
-        return add_warnings(predicted.raw, warnings + _warn_of_names(task.params["keys"]))
-    reply = _write_csrs(task, confirmed)  # 2
-    return add_warnings(reply.raw, warnings + _warn_of_names(task.params["keys"]))
-
-
-def check_drafts(task: ControllerTask[protocol.Options], written: HostReply[None, protocol.Row]) -> TaskResult:
-    """Check CSRs that are yet to be written against any policy, and return the result that writing them has."""
-    items = task.params["keys"]
-    warnings: list[str] = []
-    if task.policy is not None:
-        # Not at the top, as in run.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
-
-        policy_enforcement.check_csrs(task.policy, items, items)
-        warnings = policy_enforcement.check_csrs(task.policy, items, written.results)
-    return add_warnings(written.raw, warnings + _warn_of_names(items))
-
-
-def _warn_of_names(items: Sequence[protocol.KeyItem]) -> list[str]:
-    """Return warnings about servers whose alternative names omit their common name. The host has checked the syntax."""
-    named_items = [item for item in items if item["subject"] and item["subject_alt_name"]]
-    if not named_items:
-        return []
-
-    # Not at the top: loading X.509 support takes about 50 ms.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import server_names
-
-    warnings = []
-    for item in named_items:
-        warnings += server_names.warn_of_omitted_common_names(item)
-    return warnings
-
-
-def _is_prediction_final(predicted: HostReply[None, protocol.Row]) -> bool:
-    """Return whether the host's check mode reply makes a real run unnecessary: it has no changes and no warnings.
-
-    Warnings count because check mode only warns where a real run fails.
-    """
-    return not (predicted.changed or predicted.warnings)
-
-
-def _write_csrs(
-    task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
-) -> HostReply[None, protocol.Row] | HostReply[protocol.WriteIfConfirmedReply | None, protocol.Row]:
-    """Have the host write the CSRs once the vault has confirmed that their encryption keys are archived.
-
-    ``confirmed`` has, by key ID, the digests of the archived copies that need no further confirmation.
-
-    Raises:
-        NotArchivedRefused: An archive is missing; the refusal is logged in the vault. Check mode only warns.
-    """
-    if task.vault is None:
-        return task.call(protocol.WRITE, None)
-
-    request = protocol.WriteIfConfirmedRequest(confirmed=confirmed) if confirmed else None
-    first_reply = task.call(protocol.WRITE_IF_CONFIRMED, request)
-    unconfirmed = first_reply.relay.get("unconfirmed", []) if first_reply.relay else []
-    if not unconfirmed:
-        return first_reply
-
-    archives = confirmed_archives.read(task.vault, [key["key_id"] for key in unconfirmed])
-    missing = [key for key in unconfirmed if not archives.is_confirmed(key["key_id"], key["sealed_key"])]
-    messages = [_describe_missing_archive(key) for key in missing]
-    if missing and not task.check_mode:
-        with task.log.refusals_recorded("provision", [key["key_id"] for key in missing]):
-            raise NotArchivedRefused("; ".join(messages))
-
-    reply = task.call(protocol.WRITE, None)
-    if missing:
-        reply.raw["warnings"] = [*reply.warnings, *messages]
-    return reply
-
-
-def _describe_missing_archive(key: protocol.UnconfirmedKey) -> str:
-    """Return the error message for a key that its host records as archived, but that the vault cannot recover."""
-    return (
-        f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "
-        "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "
-        "the vault that has its archive, or set require_receipt: false"
-    )
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Write the task's CSRs."""
+    return request(Requesting(task.describe_host(), task.params["keys"])).report()

@@ -29,9 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users, unarchived_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation
 
 _Task = ControllerTask[protocol.Options]
 
@@ -66,7 +66,7 @@ def _require_no_failures(result: TaskResult) -> TaskResult:
     with explain_malformed_reply("its failed tokens"):
         if not isinstance(errors, dict) or not all(map(_is_error_row, errors.values())):
             raise FormatError("they are not errors")
-    failure = isolation.build_failure(errors)
+    failure = Failure.of_keys(errors).build_result()
     raise HostFailed({**result, **failure, "msg": escape_controls(failure["msg"])})
 
 

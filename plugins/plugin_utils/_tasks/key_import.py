@@ -5,7 +5,7 @@
 """The controller side of key_import (the host side is module_utils/_tasks/key_import.py).
 
 1. The host divides the listed files into groups that need no evidence from each other.
-2. For one batch of groups at a time, the host reports the keys with their owners, and key_archive.py archives them.
+2. For one batch of groups at a time, the host reports the keys with their owners, and archiving.py archives them.
 3. The report is written. The task fails if a file or key has the state ``failed`` or ``alarm``.
 
 A killed run can simply be repeated: the keys that it has archived have receipts, and are not sealed again.
@@ -13,9 +13,8 @@ A killed run can simply be repeated: the keys that it has archived have receipts
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import replace
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ImportIncomplete, RecoveryGroupError
@@ -25,16 +24,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    SendStep,
+    HostFailed,
+    HostReply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import import_report
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.import_report import ReportRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 
 #: The number of files in one batch.
-BATCH = key_archive.CHUNK
+BATCH = archiving.CHUNK
 
 
 class _ListedItem(archive_protocol.KeyItem):
@@ -43,9 +45,42 @@ class _ListedItem(archive_protocol.KeyItem):
     line: int
 
 
+class _FileSealer(Sealer):
+    """Runs the steps of archiving for keys in PKCS#12 files, which the host finds by their lines in the list.
+
+    ``state`` is the digest with which the host detects changed files, and ``groups`` has the files that share a key.
+    """
+
+    def __init__(self, connection: HostConnection, state: str, groups: list[protocol.FileGroup]) -> None:
+        super().__init__(connection)
+        self._state = state
+        self._groups = groups
+
+    def seal(
+        self, request: archive_protocol.SealRequest, items: Sequence[archive_protocol.KeyItem]
+    ) -> archive_protocol.SealReply:
+        relay: protocol.SealRequest = {**request, **self._select_files(items)}
+        return self._connection.call(protocol.SEAL, relay).relay
+
+    def prove(
+        self, request: archive_protocol.ProveRequest, items: Sequence[archive_protocol.KeyItem]
+    ) -> archive_protocol.ProveReply:
+        relay: protocol.ProveRequest = {**request, **self._select_files(items)}
+        return self._connection.call(protocol.PROVE, relay).relay
+
+    def _send_receipts(self, request: archive_protocol.ReceiptRequest) -> None:
+        self._connection.call(archive_protocol.RECEIPT, request)
+
+    def _select_files(self, items: Sequence[archive_protocol.KeyItem]) -> protocol.FileSelection:
+        """Return the files that the host must read to load these keys."""
+        lines = {item["line"] for item in cast("Sequence[_ListedItem]", items)}
+        needed_groups = [group for group in self._groups if lines.intersection(group["lines"])]
+        return protocol.FileSelection(state=self._state, groups=needed_groups, lines=sorted(lines))
+
+
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Archive the keys in a directory of PKCS#12 files, write the CSV report, and return the task's result."""
-    recovery_groups, recipients, warnings = key_archive.read_groups(task.params)
+    recovery_groups, recipients, warnings = archiving.read_groups(task.params)
     with import_report.open_report(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
@@ -111,64 +146,30 @@ def _import_batch(
     if not keys:
         return report_rows, facts.warnings
 
-    def send(step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any) -> AnyHostReply:
-        """Send one step of archiving the imported keys to the host, and return its reply.
-
-        The step that examines the keys is answered from an earlier reply. ``relay`` is the step's input, ``predicting``
-        forces check mode, and ``option_overrides["keys"]`` has the keys to process.
-        """
-        if step == protocol.FACTS.name:
-            return replace(facts, results=list(keys))
-        if step in (protocol.SEAL.name, protocol.PROVE.name):
-            relay = {**relay, **_select_files(state, groups, option_overrides["keys"])}
-        return task.send(step, relay, predicting)
-
+    host = task.describe_host()
+    settings = archive_protocol.ArchiveSettings(
+        recovery_groups=task.params["recovery_groups"],
+        minimum_threshold=task.params["minimum_threshold"],
+        key_owner="",
+        on_refusal="skip",
+    )
+    items = [_build_key_item(key) for key in keys]
+    sealer = _FileSealer(host.connection, state, groups)
     owners = {str(key["key_id"]): key["owner"] for key in keys}
-    result = key_archive.run(_build_archive_task(task, keys, send), owners=owners)
+    key_facts: list[archive_protocol.FactsRow] = list(keys)
+    job = archiving.Archiving(host, items, settings, Placement(task.expected), sealer, owners)
+    archived = archiving.archive(job, HostReply(facts.changed, key_facts, facts.relay, facts.raw))
+    if archived.failure:
+        raise HostFailed(archived.build_result())
 
-    outcomes: Iterator[archive_protocol.Row] = iter(result["results"])
+    outcomes = iter(archived.rows)
     for report_row in report_rows:
         if "key_id" in report_row and not report_row["error"]:
             outcome = next(outcomes)
             report_row["refusal"] = outcome["refusal"]
             report_row["alarm"] = outcome["alarm"]
             report_row["changed"] = outcome["changed"]
-    return report_rows, result["warnings"]
-
-
-def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_ListedItem]) -> protocol.FileSelection:
-    """Return the request that tells the host which PKCS#12 files to read to load the keys in ``items``.
-
-    It has the files' line numbers in the user's CSV list of files; those of ``groups`` (files that share a key) that
-    include them; and ``state``, the digest with which the host detects changed files.
-    """
-    lines = {item["line"] for item in items}
-    needed_groups = [group for group in groups if lines.intersection(group["lines"])]
-    return protocol.FileSelection(state=state, groups=needed_groups, lines=sorted(lines))
-
-
-def _build_archive_task(
-    task: ControllerTask[Any], keys: list[protocol.KeyRow], send: SendStep
-) -> ControllerTask[archive_protocol.Options]:
-    """Return a task that makes the module key_archive archive these keys, which come from PKCS#12 files.
-
-    ``send`` is the function with which it calls the host. The task's options are not sent to the host.
-    """
-    options: protocol.Options = task.params
-    params = archive_protocol.Options(
-        recovery_groups=options["recovery_groups"],
-        minimum_threshold=options["minimum_threshold"],
-        state_dir=options["state_dir"],
-        policy=task.policy,
-        keys=[_build_key_item(key) for key in keys],
-        key_owner="",
-        predecessors=False,
-        other_keys=[],
-        search=[],
-        authorized_keys=[],
-        on_refusal="skip",
-    )
-    return replace(task, params=params, send=send)
+    return report_rows, list(archived.warnings)
 
 
 def _build_key_item(row: protocol.KeyRow) -> _ListedItem:
@@ -199,7 +200,7 @@ def _reject_agent_key(
     if "key_id" not in row:
         return row
     try:
-        key_archive.refuse_agent_keys([row], recovery_groups, recipients)
+        archiving.refuse_agent_keys([row], recovery_groups, recipients)
     except RecoveryGroupError as error:
         message = "it is a recovery agent's own key, which is never archived to their group; remove file and row"
         excluded = row.copy()

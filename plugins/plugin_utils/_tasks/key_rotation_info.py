@@ -17,10 +17,8 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
@@ -33,10 +31,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys, rotation_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    kept_predecessors,
+    planned_keys,
+    rotation_rows,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import is_expendable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
@@ -68,7 +69,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings = list(reply.warnings)
     for key in planned:
         warnings += key.warnings
-    warnings += keep_unrecoverable(task, planned)
+    warnings += kept_predecessors.keep_unrecoverable(task.vault, task.params["recovery_groups"], planned)
     warnings += acme_warnings
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
@@ -86,41 +87,6 @@ def require_vault(task: _Task, rows: Iterable[InspectionRow]) -> None:
     """
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
         raise explain_missing(task.vault.address.partition(" ")[2])
-
-
-def keep_unrecoverable(task: _Task, planned: Iterable[PlannedKey]) -> list[str]:
-    """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
-
-    This clears ``retire`` for the predecessors that the module private_key would refuse to remove.
-    """
-    due = {}
-    removals = []
-    for key in planned:
-        for old, old_plan in zip(key.row["old"], key.old):
-            if not old_plan["retire"]:
-                continue
-            due[old["key"]] = old_plan
-            removals.append(
-                Removal(
-                    key=old["key"],
-                    key_id=old["key_id"],
-                    reason="it is an old key whose retention period has passed",
-                    sealed_key=old["archived"],
-                    is_signing_key=key.row["usage"] in SIGNING,
-                    is_waived=is_expendable(key.inspected.item, old_plan["signs"]),
-                    is_due_predecessor=True,
-                )
-            )
-    if not removals:
-        return []
-
-    # Not at the top: few runs remove a key, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
-
-    refusals = removal_check.find_refusals(task.vault, task.params["recovery_groups"] or [], removals)
-    for location in refusals:
-        due[location]["retire"] = False
-    return [str(refusal) for refusal in refusals.values()]
 
 
 def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[str]) -> dict[str, bool]:

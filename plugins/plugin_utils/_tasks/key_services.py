@@ -28,10 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
-    isolation,
     service_outcomes,
     service_states,
 )
@@ -68,7 +68,7 @@ def run(task: _Task) -> TaskResult:
     result["services"] = service_outcomes.list_services(notification["pending"])
     result["switched"] = [row for row in notification["pending"] if row["old_key_id"]]
     if notification["errors"]:
-        raise HostFailed({**result, **isolation.build_failure(notification["errors"])})
+        raise HostFailed({**result, **Failure.of_keys(notification["errors"]).build_result()})
     return result
 
 
@@ -240,9 +240,9 @@ def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, p
         return reply.warnings
     restored = [(to_restore[key]["key_id"], f"restored: {key}") for key in notification["restored"]]
     # The services must get the restored keys even if the vault fails.
-    failure = isolation.capture_failure(lambda: _log_restored(task, restored))
+    failure = Outcome.attempt(lambda: _log_restored(task, restored)).failure
     if failure:
-        return [*reply.warnings, f"the restore is not in the event log: {failure['msg']}"]
+        return [*reply.warnings, f"the restore is not in the event log: {failure.message}"]
     return reply.warnings
 
 

@@ -8,37 +8,37 @@
 2. Finish the rotations whose services were observed with the new key: old signing keys are destroyed.
 3. Discard the successors that must not be used.
 4. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
-   certificates of the keys that stay (provisioned_keys.py). Archive the keys that are about to be replaced.
+   certificates of the keys that stay (provisioning_pass.py). Archive the keys that are about to be replaced.
 5. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
    A key on a shared HSM is switched only when all its hosts are ready (shared_switches.py).
 6. Remove the old keys whose retention period has passed.
-7. Check the disks, and replace their keys that are due, once per run (disk_keys.py).
+7. Check the disks, and replace their keys that are due, once per run (disk_enrolment.py).
 
-Each step runs its module's own entry file, and the keys that it has touched are then planned again. A key with a
+Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
 rotate calls this module again afterwards (rotation_progress.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
     HostFailed,
-    SendStep,
     add_warnings,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import hsm_sharers, location_notes, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
@@ -46,12 +46,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     slot_notes,
     undeclared_disks,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.declared_disks import SharedCall
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import isolation, service_reloads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.isolation import PassResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    kept_predecessors,
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -68,23 +68,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned
     PlannedKey,
     depends_on_sharing,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_calls import Overtaken, RotationCalls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_connection import (
+    Overtaken,
+    RotationConnection,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import Inspections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import (
-    ModuleLists,
     RotationItems,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
-    disk_keys,
-    key_archive,
-    key_rotation,
-    key_rotation_info,
-    private_key,
-    provisioned_keys,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_rotation_info, provisioned_keys
 
 _Task = ControllerTask[Options]
 
@@ -96,13 +91,11 @@ def run(task: _Task, peers: Peers | None = None) -> TaskResult:
         HostFailed: Some keys have a problem, and the result is complete; or the host or the vault has failed.
     """
     peers = peers or Peers()
-    shared_call = SharedCall(task.send, _select_disks(task))
-    state = _start(replace(task, send=shared_call), peers)
-    failure = isolation.capture_failure(lambda: _advance(task, state, peers, shared_call))
-    if failure:
-        failure.pop("results", None)  # they are another module's
-        changes = add_warnings(rotation_results.build_changes(state), failure.get("warnings", ()))
-        raise HostFailed({**failure, **changes})
+    state = _start(task, peers)
+    stopped = Outcome[None].attempt(lambda: _advance(task, state, peers))
+    if stopped.failure:  # its rows would be another module's
+        changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
+        raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
 
     state.warnings += rotation_observations.record(state)
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
@@ -129,26 +122,20 @@ def _start(task: _Task, peers: Peers) -> RotationState:
         progress = rotation_progress.resume(params["previous"], services)
         rotation_progress.start_retry(progress)
 
+    connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)
     return RotationState(
         params=params,
-        host=task.host,
-        hosts=task.hosts,
-        read_shared_keys=task.read_shared_keys,
-        vault=task.vault,
-        policy=task.policy,
-        check_mode=task.check_mode,
-        playbook_dir=task.playbook_dir,
-        show=task.show,
+        host=task.describe_host(connection),
         expected=task.expected,
         criteria=replace(key_rotation_info.read_criteria(task), compromised=compromised),
         items=items,
         progress=progress,
-        calls=RotationCalls(task.send, lambda: items.archive_settings),
+        connection=connection,
         inspections=Inspections(task.policy),
     )
 
 
-def _advance(task: _Task, state: RotationState, peers: Peers, shared_call: SharedCall) -> None:
+def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     """Take every step that is possible now."""
     _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
     if state.progress.is_first:
@@ -160,11 +147,11 @@ def _advance(task: _Task, state: RotationState, peers: Peers, shared_call: Share
         return
     rotation_survey.show_plans(state)
 
-    _repeat_if_overtaken(state, partial(_execute, state, _Modules(task, state), peers))
+    _repeat_if_overtaken(state, partial(_execute, state, peers))
     rotation_results.request_tasks(state)
     if state.progress.disks is None:
-        result = isolation.capture_failure(lambda: _rotate_disks(task, state, shared_call.volumes))  # 7
-        _record_disks(state, result)
+        disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 7
+        _record_disks(state, disks)
 
 
 def _select_disks(task: _Task) -> list[DiskItem]:
@@ -172,38 +159,33 @@ def _select_disks(task: _Task) -> list[DiskItem]:
     return [item for item in task.params["disks"] if not only or item["device"] in only]
 
 
-def _rotate_disks(task: _Task, state: RotationState, volumes: object) -> TaskResult:
-    """Run disk_keys with the run's criteria. ``volumes`` is the host's report on the disks, if there is one."""
+def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
+    """Check the disks, and replace the keys that are due by the run's criteria."""
     criteria = state.criteria
     is_partial = bool(task.params["only"] or criteria.compromised)
-    task = replace(task, send=partial(task.send, keys=[], exports=[], previous=None))
-    if not _select_disks(task):
-        return {"changed": False, "warnings": [] if is_partial else _check_undeclared_disks(task)}
+    disks = _select_disks(task)
+    if not disks:
+        return Outcome(warnings=[] if is_partial else _check_undeclared_disks(state.host))
 
     settings = state.items.archive_settings
-    params: Any = {**task.params, **settings, "disks": _select_disks(task)}
-    send = partial(task.send, recovery_groups=settings["recovery_groups"])
-    disk_task: ControllerTask[Any] = replace(task, params=params, send=send)
+    job = disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
     rotation = Rotation(criteria.key_ids, criteria.before, criteria.compromised, is_partial)
-    return disk_keys.run(disk_task, volumes, rotation)
+    return disk_enrolment.enrol(job, state.connection.volumes, rotation)
 
 
-def _check_undeclared_disks(task: _Task) -> list[str]:
-    if task.vault is None:
+def _check_undeclared_disks(host: ManagedHost) -> list[str]:
+    if host.vault is None:
         return []
-    notes = slot_notes.read(task.vault, [task.host])[task.host]
-    return undeclared_disks.check(task.call, task.vault, task.host, notes, task.check_mode)
+    notes = slot_notes.read(host.vault, [host.name])[host.name]
+    return undeclared_disks.check(host.connection.call, host.vault, host.name, notes, host.check_mode)
 
 
-def _record_disks(state: RotationState, result: TaskResult) -> None:
-    rows = result.get("results", [])
-    state.progress.disks = rows
-    state.changed |= result["changed"]
-    state.diff += result.get("diff", [])
-    state.warnings += result.get("warnings", [])
-    errors = {row["key"]: row["error"] for row in rows if row["error"]}
-    if result.get("failed") and not errors:
-        errors["keyops_disks"] = {"class": result.get("error_class", "HostError"), "message": str(result.get("msg"))}
+def _record_disks(state: RotationState, disks: Outcome[disk_keys.Row]) -> None:
+    state.progress.disks = list(disks.rows)
+    state.absorb(disks)
+    errors = {row["key"]: row["error"] for row in disks.rows if row["error"]}
+    if disks.failure and not errors:
+        errors["keyops_disks"] = disks.failure.build_row()
     state.progress.errors.update(errors)
 
 
@@ -219,31 +201,31 @@ def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> 
             is_repeated = True
 
 
-def _execute(state: RotationState, modules: _Modules, peers: Peers, is_repeated: bool = False) -> None:
+def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> None:
     if is_repeated:
         state.refresh(state.list_open())
-    rotation_steps.finish(state, modules)  # 2
+    rotation_steps.finish(state)  # 2
     rotation_steps.continue_after_discarding(state)
-    if state.check_mode:
-        rotation_predictions.stop_failing_keys(state, modules)
-    rotation_steps.discard(state, modules)  # 3
-    supplied_certificates.install(state, modules)
-    rotation_preparation.prepare(state, modules)  # 4
+    if state.host.check_mode:
+        rotation_predictions.stop_failing_keys(state)
+    rotation_steps.discard(state)  # 3
+    supplied_certificates.install(state)
+    rotation_preparation.prepare(state)  # 4
     _record_owners(state)
-    shared_switches.agree(state, modules)
+    shared_switches.agree(state)
     shared_switches.decide(state, peers)
-    rotation_steps.switch(state, modules)  # 5
-    state.calls.flush()
-    if rotation_steps.finish(state, modules) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
+    rotation_steps.switch(state)  # 5
+    state.connection.send_deferred()
+    if rotation_steps.finish(state) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
-        _execute(state, modules, peers)  # a key whose earlier rotation is now finished is due again
+        _execute(state, peers)  # a key whose earlier rotation is now finished is due again
     supplied_certificates.remove_installed(state)
-    rotation_steps.retire(state, modules)  # 6
+    rotation_steps.retire(state)  # 6
 
 
 def _record_owners(state: RotationState) -> None:
     """Note who owns each key that has a successor, and that successor, before it can be activated."""
-    if state.vault is None or state.check_mode:
+    if state.host.vault is None or state.host.check_mode:
         return
     locations = {}
     for key, planned in state.planned.items():
@@ -251,7 +233,9 @@ def _record_owners(state: RotationState) -> None:
         if row["key_id"] and row["next_key_id"]:
             locations[row["key_id"]] = key
             locations[row["next_key_id"]] = key + owner_notes.SUCCESSOR_SUFFIX
-    owner_notes.record(state.vault, state.host, locations, declared_owners.list_certified_owners(state.items.owned))
+    owner_notes.record(
+        state.host.vault, state.host.name, locations, declared_owners.list_certified_owners(state.items.owned)
+    )
 
 
 def _leave(state: RotationState, keys: Iterable[str]) -> None:
@@ -260,18 +244,17 @@ def _leave(state: RotationState, keys: Iterable[str]) -> None:
         state.leave(key)
     for taken in (state.discarded, state.prepared, state.switched):
         taken.clear()
-    state.calls.take("keys")
-    state.calls.take("archive")
-    state.calls.take("sealed")
+    state.take_key_inspection()
+    state.take_archive_facts()
     state.expected = None
 
 
-def _stop_foreign_keys(task: _Task, state: RotationState) -> None:
+def _stop_foreign_keys(state: RotationState) -> None:
     """Stop each key on a shared HSM that is not the one which its other hosts have."""
     for location in state.list_open(state.planned):
         key = state.planned[location]
         key_id = key.row["key_id"]
-        conflict = hsm_sharers.find_conflict(task, key.inspected.item, key_id) if key_id else None
+        conflict = hsm_sharers.find_conflict(state.host, key.inspected.item, key_id) if key_id else None
         if conflict:
             state.progress.fail(location, conflict.explain(key_id))
 
@@ -279,7 +262,7 @@ def _stop_foreign_keys(task: _Task, state: RotationState) -> None:
 def _record_findings(task: _Task, state: RotationState) -> None:
     """Record how the run has found the keys, and stop those that are lost or violate the policy."""
     progress = state.progress
-    _stop_foreign_keys(task, state)
+    _stop_foreign_keys(state)
     keys = state.list_open(state.planned)
     planned = [state.planned[key] for key in keys]
     if not state.criteria.compromised:
@@ -290,8 +273,8 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         token_users.record(task.vault, task.host, {key.key: key.row["key_id"] for key in settled if key.row["key_id"]})
         for settled_key in settled:
             if settled_key.row["key_id"]:
-                hsm_sharers.join(task, settled_key.inspected.item)
-    state.warnings += key_rotation_info.keep_unrecoverable(task, planned)
+                hsm_sharers.join(state.host, settled_key.inspected.item)
+    state.warnings += kept_predecessors.keep_unrecoverable(task.vault, task.params["recovery_groups"], planned)
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})
     reply = state.inspections.build_reply(keys)
@@ -333,7 +316,9 @@ def _warn_of_new_keys(state: RotationState) -> None:
     for key in state.list_open(state.planned):
         planned = state.planned[key]
         if planned.plan.state == "missing" and not (planned.plan.problem or planned.inspected.is_delivered):
-            state.warnings.append(f"{state.host}: {key} does not exist yet. Generate it with the playbook provision")
+            state.warnings.append(
+                f"{state.host.name}: {key} does not exist yet. Generate it with the playbook provision"
+            )
 
 
 def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:
@@ -341,55 +326,3 @@ def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:
         f"The policy requires archiving {key} (rule usages.{usage}.archive), but it would not be archived. Set "
         "keyops_recovery_groups and remove archive: false from this key in keyops_keys, or change the policy"
     )
-
-
-class _Modules:
-    """Implements ``rotation_modules.Modules``: each module sees the task with its own options and calls."""
-
-    def __init__(self, task: _Task, state: RotationState) -> None:
-        self._task = task
-        self._state = state
-
-    def _build_task(self, send: SendStep, **options: object) -> ControllerTask[Any]:
-        params: Any = {**self._task.params, **options}
-        reserved = self._state.list_reserved()
-        return replace(self._task, params=params, send=send, expected=self._state.expected, reserved_locations=reserved)
-
-    def _build_module_task(self, module: str, items: Sequence[Any], **options: object) -> ControllerTask[Any]:
-        return self._build_task(self._state.calls.bind(module, items), keys=list(items), **options)
-
-    def rotate(self, items: Sequence[Any], state: str, inspection: AnyHostReply | None) -> TaskResult:
-        return key_rotation.run(
-            self._build_module_task("key_rotation", items, state=state), inspection, self._state.partners
-        )
-
-    def agree(self, items: Sequence[Any], inspection: AnyHostReply) -> TaskResult:
-        return key_rotation.agree(self._build_module_task("key_rotation", items), inspection)
-
-    def remove(self, items: Sequence[Any]) -> TaskResult:
-        return private_key.run(self._build_module_task("private_key", items))
-
-    def archive(self, items: Sequence[Any], facts: AnyHostReply | None, skips_refused: bool) -> TaskResult:
-        settings = dict(self._state.items.archive_settings)
-        if skips_refused:
-            settings["on_refusal"] = "skip"
-        return key_archive.run(self._build_module_task("key_archive", items, **settings), facts)
-
-    def check_archiving(self) -> None:
-        provisioned_keys.prepare_archiving(
-            self._build_module_task("key_archive", [], **self._state.items.archive_settings)
-        )
-
-    def find_unarchivable(self, items: ModuleLists) -> dict[str, str]:
-        task = self._build_task(self._state.calls.send_pass, **self._state.items.archive_settings)
-        return provisioned_keys.find_unarchivable(task, items)
-
-    def provision(self, items: ModuleLists) -> PassResult:
-        settings = self._state.items.archive_settings if items["key_archive"] else {}
-        task = self._build_task(self._state.calls.send_pass, **settings)
-        host = provisioned_keys.start_pass(task, items)
-        host.is_write_deferred = self._state.calls.has_deferred_writes
-        return provisioned_keys.run_steps(task, host)
-
-    def keep_unrecoverable(self, planned: Sequence[PlannedKey]) -> list[str]:
-        return key_rotation_info.keep_unrecoverable(self._task, planned)

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
@@ -145,7 +145,7 @@ def test_a_certificate_that_turns_up_later_raises_an_alarm(scene: story.Scene) -
 def test_cost_of_many_keys_is_one_look_and_one_seal_per_chunk(
     scene: story.Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(key_archive, "CHUNK", 8)
+    monkeypatch.setattr(archiving, "CHUNK", 8)
     host = scene.machine("mail1")
     keys = [
         {"key": str(host.folder / f"{number}.key"), "usage": "key_agreement", "algorithm": "ec-p256"}

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers.pkcs12_kdf import Derivation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 FILES = 10
@@ -72,7 +72,7 @@ def test_a_folder_of_files_moves_into_the_vault(scene: story.Scene, monkeypatch:
         key_ids.append(pkcs12(path, passphrase, *SCHEMES[names[number % len(names)]]))
         items.append({"key": str(path), "passphrase": passphrase})
     before = {path: path.read_bytes() for path in host.folder.glob("*.p12")}
-    monkeypatch.setattr(key_archive, "CHUNK", min(key_archive.CHUNK, FILES // 2))  # more than one call seals
+    monkeypatch.setattr(archiving, "CHUNK", min(archiving.CHUNK, FILES // 2))  # more than one call seals
 
     result = archive(scene, host, items)
     assert [(row["state"], row["key_id"]) for row in result["results"]] == [("archived", key_id) for key_id in key_ids]

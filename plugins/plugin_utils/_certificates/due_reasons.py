@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, placeholders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_facts import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,

@@ -1,0 +1,76 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The input of the operations: a host with all that a task knows apart from its options, and some of its keys."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Generic, TypeVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+
+ItemT = TypeVar("ItemT")
+
+
+@dataclass(frozen=True)
+class ManagedHost:
+    """One host during one task. ``ControllerTask`` describes the other attributes.
+
+    Attributes:
+        name: Its name in the inventory.
+        all_names: The names of all hosts in the inventory.
+    """
+
+    name: str
+    all_names: Sequence[str] = field(repr=False)
+    connection: HostConnection = field(repr=False)
+    vault: Any
+    log: TaskLog
+    policy: object = field(repr=False)
+    check_mode: bool
+    inventory: tuple[str, ...]
+    playbook_dir: str
+    lockstep: bool
+    read_shared_keys: ReadSharedKeys = field(repr=False)
+    show: Callable[[str], None] = field(repr=False)
+    warn: Callable[[str], None] = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Placement:
+    """What is known about the locations of a host's keys, beyond those that an operation is run for.
+
+    Attributes:
+        expected: The IDs of the keys that the vault expects on the host, by location; None if they must be read.
+        other_locations: The locations of the task's other keys on tokens.
+        reserved_locations: The declared locations from which no archived key may move to a copy.
+    """
+
+    expected: Mapping[str, str] | None = field(default=None, repr=False)
+    other_locations: Sequence[str] = ()
+    reserved_locations: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class KeyJob(Generic[ItemT]):
+    """The input of one operation. ``items`` are like those of its module's option ``keys``, and may have secrets."""
+
+    host: ManagedHost
+    items: Sequence[ItemT] = field(repr=False)
+
+    def call(
+        self,
+        step: Step[RequestT, ReplyT, RowT],
+        relay: RequestT,
+        predicting: bool = False,
+        **option_overrides: object,
+    ) -> HostReply[ReplyT, RowT]:
+        """Run a step for these keys on the host, and return its reply. The arguments are those of ``CallStep``."""
+        return self.host.connection.call(step, relay, predicting, keys=list(self.items), **option_overrides)

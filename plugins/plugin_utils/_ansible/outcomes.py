@@ -1,0 +1,173 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The typed outcome of an operation. Only at the end of a task does it become a result for Ansible.
+
+An operation raises an error if it has nothing else to report. If it has finished some keys, it returns a failure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Generic, TypeVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import RowT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+
+OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
+ErrorClasses = tuple[type[_errors.KeyopsError], ...]
+
+#: The return values that are attributes of an Outcome or of its Failure.
+_TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class")
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why an operation has failed. ``error_class`` is None if the module has not reported it, as after a kill."""
+
+    message: str
+    error_class: str | None
+
+    @classmethod
+    def of_error(cls, error: _errors.KeyopsError) -> Failure:
+        """Return the failure for an error on the controller or on the host."""
+        if isinstance(error, HostFailed):
+            return cls(str(error), error.result.get("error_class"))
+        return cls(str(error), type(error).__name__)
+
+    @classmethod
+    def of_keys(cls, errors: Mapping[str, ErrorRow]) -> Failure:
+        """Return the failure that names each of these keys; keys with the same message share it."""
+        keys_by_message: dict[str, list[str]] = {}
+        for key, error in errors.items():
+            keys_by_message.setdefault(error["message"], []).append(key)
+
+        messages = []
+        for message, keys in keys_by_message.items():
+            unnamed = [key for key in keys if key not in message]
+            messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
+        first_error = next(iter(errors.values()))
+        return cls(". ".join(messages), first_error["class"])
+
+    @classmethod
+    def join(cls, failures: Sequence[Failure]) -> Failure | None:
+        """Return one failure with all distinct messages and the class of the first; None if there is no failure."""
+        if not failures:
+            return None
+        messages = dict.fromkeys(failure.message for failure in failures)
+        return cls(". ".join(messages), failures[0].error_class)
+
+    def is_any_of(self, *classes: type[_errors.KeyopsError]) -> bool:
+        """Return whether it has one of these error classes, or a subclass."""
+        error_class = getattr(_errors, str(self.error_class), None)
+        return isinstance(error_class, type) and issubclass(error_class, classes)
+
+    def build_row(self) -> ErrorRow:
+        """Return it as the error of one key."""
+        return {"class": self.error_class or _errors.HostError.__name__, "message": self.message}
+
+    def build_result(self) -> TaskResult:
+        """Return the members that make a task's result a failure."""
+        result: TaskResult = {"failed": True, "msg": self.message}
+        if self.error_class is not None:
+            result["error_class"] = self.error_class
+        return result
+
+
+@dataclass(frozen=True)
+class Outcome(Generic[RowT]):
+    """What an operation has done, or would do in check mode.
+
+    Attributes:
+        rows: The return value ``results``.
+        lost_keys: The IDs of the keys whose loss is the failure, by location. The other keys are done.
+        is_skipped: There was no key for the operation.
+        further_values: Return values that are passed on unread, such as the output of a killed module.
+    """
+
+    changed: bool = False
+    rows: Sequence[RowT] = ()
+    diff: Sequence[Diff] = ()
+    warnings: Sequence[str] = ()
+    failure: Failure | None = None
+    lost_keys: Mapping[str, str] = field(default_factory=dict)
+    is_skipped: bool = False
+    further_values: Mapping[str, object] = field(default_factory=dict, repr=False)
+
+    @classmethod
+    def of_reply(cls: type[OutcomeT], reply: HostReply[Any, Any]) -> OutcomeT:
+        """Return the outcome that a step on the host has reported."""
+        diff = reply.raw.get("diff", ())
+        return cls(reply.changed, reply.results, diff, reply.warnings, further_values=_select_further(reply.raw))
+
+    @classmethod
+    def attempt(cls: type[OutcomeT], work: Callable[[], OutcomeT | None]) -> OutcomeT:
+        """Return the function's outcome, an empty one if it returns None, or a failed one for its error."""
+        try:
+            return work() or cls()
+        except HostFailed as error:
+            return cls(
+                changed=bool(error.result.get("changed")),
+                rows=error.result.get("results", ()),
+                diff=error.result.get("diff", ()),
+                warnings=error.result.get("warnings") or (),
+                failure=Failure.of_error(error),
+                further_values=_select_further(error.result),
+            )
+        except _errors.KeyopsError as error:
+            return cls(failure=Failure.of_error(error))
+
+    def add_warnings(self: OutcomeT, warnings: Iterable[str]) -> OutcomeT:
+        """Return a copy with further warnings."""
+        return replace(self, warnings=[*self.warnings, *warnings])
+
+    def merge(self: OutcomeT, later: OutcomeT) -> OutcomeT:
+        """Return one outcome for two attempts, without a failure. Each row must have the member ``key``."""
+        rows = {row["key"]: row for row in self.rows}
+        for row in later.rows:
+            if not rows.get(row["key"], {}).get("changed"):  # a later attempt finds the change already made
+                rows[row["key"]] = row
+        return type(self)(
+            changed=self.changed or later.changed,
+            rows=list(rows.values()),
+            diff=[*self.diff, *(entry for entry in later.diff if entry not in self.diff)],
+            warnings=list(dict.fromkeys([*self.warnings, *later.warnings])),
+            lost_keys={**self.lost_keys, **later.lost_keys},
+        )
+
+    def build_result(self) -> TaskResult:
+        """Return the return values of the operation's module."""
+        if self.is_skipped:
+            return {"changed": False, "skipped": True}
+        result = {
+            **self.further_values,
+            "changed": self.changed,
+            "results": list(self.rows),
+            "diff": list(self.diff),
+            "warnings": list(self.warnings),
+        }
+        if self.lost_keys:
+            result["lost_keys"] = dict(self.lost_keys)
+        if self.failure:
+            result.update(self.failure.build_result())
+        return result
+
+    def report(self) -> TaskResult:
+        """Return the task's result, or raise HostFailed with it if it is a failure."""
+        result = self.build_result()
+        if self.failure:
+            raise HostFailed(result)
+        return result
+
+
+def build_error_row(error: _errors.KeyopsError) -> ErrorRow:
+    """Return the class and message of an error."""
+    return {"class": type(error).__name__, "message": str(error)}
+
+
+def _select_further(values: Mapping[str, object]) -> dict[str, object]:
+    return {name: value for name, value in values.items() if name not in _TYPED_VALUES}

@@ -1,0 +1,373 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Generate, archive and certify a host's keys in one pass, for provisioned_keys and for the successors of rotated_keys.
+
+1. Generate the missing keys. The same call inspects archives, CSRs, certificates and services (pass_inspections.py).
+2. Archive the nonsigning keys.
+3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
+4. Have the certificates issued, validate them, and install them.
+5. Add the new certificates to the archive records.
+
+Each step is the operation of a single module, with all its checks. It plans from the latest inspection, and calls the
+host only if there is something to apply: a host that has everything is called once, and a new host four times, or three
+if step 3 can write its files in the call of step 4 (csr_drafts.py). A key that fails in one step takes no part in the
+later ones, and the others continue (isolation.py).
+
+In check mode the host still has the old files, so steps 2 and 4 are told which keys and CSRs would be new.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    csr,
+    key_archive,
+    key_certificate,
+    key_services,
+    private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    destroyed_archives,
+    layered_archives,
+    location_notes,
+    lost_keys,
+    token_users,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
+    archiving,
+    certification,
+    generation,
+    isolation,
+    requesting,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
+    BatchConnection,
+    WriteAbandoned,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE, Isolated
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import csr_drafts, pass_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_inspections import PassInspections
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
+
+_Requested = Outcome[csr.Row]
+
+
+@dataclass(frozen=True)
+class PassSettings:
+    """What applies to all keys of a pass.
+
+    Attributes:
+        ca_obstacles: See ``Certification``.
+        fatal_at_first: The errors that are fatal in step 1.
+        is_write_deferred: Returns whether the connection has kept the certificates for a later call. Step 5 is then
+            left to the caller.
+    """
+
+    archiving: key_archive.ArchiveSettings
+    placement: Placement
+    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
+    fatal_at_first: ErrorClasses = HOST_WIDE
+    is_write_deferred: Callable[[], bool] = lambda: False
+
+
+class ProvisioningPass:
+    """One pass over some keys of a host.
+
+    Attributes:
+        services: After ``run``, the state of the services before any certificate was installed, if it is known.
+    """
+
+    def __init__(
+        self, host: ManagedHost, connection: BatchConnection, items: ItemsByModule, settings: PassSettings
+    ) -> None:
+        """Prepare a pass. ``connection`` is that of ``host``."""
+        self.services: HostReply[key_services.UpdateReply, key_services.Row] | None = None
+        self._host = host
+        self._connection = connection
+        self._items = dict(items)
+        self._settings = settings
+        self._placement = settings.placement
+        self._locations = [item["key"] for item in items["private_key"]]
+        self._sealer = Sealer(connection)
+        self._outcome = PassOutcome()
+        self._facts_request = self._build_facts_request()
+        self._inspections = self._attach_inspections()
+
+    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = KEYS_OPTION_BY_MODULE) -> None:
+        """Make the operations of these modules skip some keys from now on."""
+        if not keys:
+            return
+        for module in modules:
+            self._items[module] = [item for item in self._items[module] if item["key"] not in keys]
+        self._inspections.detach()
+        self._inspections = self._attach_inspections()
+
+    def run(self) -> PassOutcome:
+        """Run the steps until all keys are done or a failure is fatal."""
+        try:
+            self._run_until_fatal()
+            self._send_receipts()
+            self.services = self._inspections.services.reply
+        finally:
+            self._inspections.detach()
+        return self._outcome
+
+    def run_generation(self) -> Isolated[Outcome[private_key.Row]]:
+        """Run only step 1."""
+        self._inspections.detach()
+        return self._generate({}, HOST_WIDE)
+
+    def _build_facts_request(self) -> key_archive.FactsRequest:
+        host = self._host
+        keys = [item["key"] for item in self._items["key_archive"]]
+        known = {} if host.vault is None else self._placement.expected
+        belonging = lost_keys.find_expected_keys(host.vault, host.name, keys, known)
+        declared = [*keys, *self._placement.reserved_locations]
+        reserved = lost_keys.find_reserved(host.vault, host.name, declared, belonging.on_host)
+        return key_archive.FactsRequest(belongs=sorted(belonging.in_task), reserved=reserved)
+
+    def _attach_inspections(self) -> PassInspections:
+        wants_drafts = not self._host.check_mode and csr_drafts.suit_issuers(self._items["key_certificate"])
+        return PassInspections(self._connection, self._items, self._facts_request, wants_drafts)
+
+    def _run_until_fatal(self) -> None:
+        outcome = self._outcome
+        unarchivable = find_unarchivable(self._items, self._settings.archiving)
+        generated = self._generate(unarchivable, self._settings.fatal_at_first)  # 1
+        outcome.generated = outcome.accept(generated)
+        if outcome.fatal:
+            return
+        self._update_expected(outcome.generated)
+        self._reserve_locations()
+        # Archiving still reports a lost key, and logs that.
+        self.exclude_keys(generated.errors.keys() - outcome.generated.lost_keys.keys())
+        self.exclude_keys(generated.errors, ("csr", "key_certificate"))
+
+        self._inspections.draft_while_sealing()
+        archived = self._archive()  # 2
+        outcome.archived = outcome.accept(archived)
+        if outcome.fatal:
+            return
+        self._update_expected(outcome.archived)
+        self.exclude_keys(archived.errors)
+
+        if not self._certify_drafts():  # 3, 4
+            self._request_and_certify()
+        self._inspections.csrs.detach()
+        self._inspections.certificates.detach()
+        self._record_certificates(outcome.archived)  # 5
+
+    def _send_receipts(self) -> None:
+        """Send the receipts that no call has taken along."""
+        sent: Archived = Archived.attempt(self._connection.send_queued)
+        if sent.failure:
+            archived = self._outcome.archived or sent
+            failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
+            self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
+
+    def _generate(self, unarchivable: Mapping[str, str], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+        groups = self._settings.archiving["recovery_groups"] or []
+
+        def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
+            job = generation.Generation(self._host, items, groups, self._place(items), unarchivable)
+            return generation.generate(job)
+
+        return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+
+    def _archive(self, certified_ids: Collection[str] = ()) -> Isolated[Archived]:
+        """Archive the keys, with the host's latest report on them; ``certified_ids`` is as in ``Archiving``."""
+        all_items = self._items["key_archive"]
+        facts = self._inspections.facts.take()
+        absent = {row["key"] for row in self._outcome.generated.rows if row["state"] == "absent"}
+
+        def archive(items: Sequence[key_archive.KeyItem]) -> Archived:
+            job = archiving.Archiving(
+                self._host,
+                items,
+                self._settings.archiving,
+                self._place(items),
+                self._sealer,
+                new_keys=self._list_predicted_keys(),
+                certified_ids=certified_ids,
+                absent=absent,
+            )
+            return archiving.archive(job, facts if len(items) == len(all_items) else None)
+
+        return isolation.run_isolated(Archived, all_items, archive)
+
+    def _request_and_certify(self) -> None:
+        """Write the CSRs, and then obtain and install the certificates."""
+        outcome = self._outcome
+        all_items = self._items["csr"]
+        prediction = self._inspections.csrs.take()
+
+        def request(items: Sequence[csr.KeyItem]) -> Outcome[csr.Row]:
+            job = requesting.Requesting(self._host, items, self._list_sealed_keys())
+            return requesting.request(job, prediction if len(items) == len(all_items) else None)
+
+        requested = isolation.run_isolated(_Requested, all_items, request)
+        outcome.requested = outcome.accept(requested)
+        if outcome.fatal:
+            return
+        self.exclude_keys(requested.errors)
+        outcome.certified = outcome.accept(self._certify(self._inspections.certificates.take()))
+
+    def _certify_drafts(self) -> bool:
+        """Obtain certificates for the host's drafts, and write them with the CSRs in one call.
+
+        Return False if there are no usable drafts, or if they could not be written. ``_request_and_certify`` then meets
+        the same problem, and reports it for the key that has it.
+        """
+        outcome = self._outcome
+        inspections = self._inspections
+        usages = {receipt["key_id"]: receipt["usage"] for receipt in self._sealer.receipts}
+        orders = self._items["key_certificate"]
+        drafts = csr_drafts.select(inspections.csrs.reply, inspections.certificates.reply, orders, usages)
+        if drafts is None:
+            return False
+        job = requesting.Requesting(self._host, self._items["csr"])
+        requested = _Requested.attempt(lambda: requesting.check_drafts(job, drafts.written))
+        if requested.failure:
+            return False
+
+        inspections.certificates.take()
+        request = csr.WriteDraftsRequest(confirmed=self._list_sealed_keys(), csrs=drafts.csrs)
+        write = self._connection.queue_tentative(csr.WRITE_DRAFTS, request, keys=self._items["csr"])
+        try:
+            certified = self._certify(drafts.inspection)
+            sent = _Requested.attempt(self._connection.send_queued)  # without a certificate, there was no call
+        except WriteAbandoned:
+            return False
+        if write.is_answered:
+            outcome.requested = requested
+            outcome.certified = outcome.accept(certified)
+            return True
+
+        # The call itself has failed.
+        call: Outcome[Any] = sent if sent.failure else certified.outcome
+        failed: Outcome[csr.Row] = Outcome(failure=call.failure, further_values=call.further_values)
+        outcome.requested = outcome.accept(Isolated(failed, is_fatal=True))
+        return True
+
+    def _certify(self, inspection: HostReply[None, key_certificate.InspectionRow] | None) -> Isolated[Certified]:
+        """Run the certification. It isolates the keys itself, and a repetition would order certificates twice."""
+        items = self._items["key_certificate"]
+        if not items:
+            return Isolated(Certified(is_skipped=True))
+
+        job = certification.Certification(
+            self._host,
+            items,
+            presumes_requests=self._host.check_mode,
+            predicted_keys=self._predict_keys_of_csrs(),
+            ca_obstacles=self._settings.ca_obstacles,
+            is_observed_later=True,
+        )
+        certified = Certified.attempt(lambda: certification.certify(job, inspection))
+        errors = {}
+        for row in certified.rows:
+            if row["error"]:
+                errors[row["key"] or row["path"]] = row["error"]
+        return Isolated(certified, errors, is_fatal=bool(certified.failure) and not errors)
+
+    def _record_certificates(self, archived: Archived) -> None:
+        """Add the new certificates to the archive records."""
+        newly_certified = {row["key"] for row in self._outcome.certificate_rows if row["changed"]}
+        has_record = any(item["key"] in newly_certified for item in self._items["key_archive"])
+        if not has_record or self._settings.is_write_deferred():
+            return
+
+        marked_ids: Collection[str] = ()
+        if self._host.check_mode:  # it predicts only that a key whose destruction has begun gets no new certificate
+            key_ids = [row["key_id"] for row in archived.rows if row["key"] in newly_certified and row["key_id"]]
+            marked_ids = destroyed_archives.find_marked(self._host.vault, key_ids)
+            if not marked_ids:
+                return
+        again = self._archive(marked_ids)
+        merged = pass_results.merge_archives(archived, again.outcome)
+        self._outcome.archived = self._outcome.accept(replace(again, outcome=merged))
+
+    def _place(self, items: Iterable[Mapping[str, Any]]) -> Placement:
+        """Return the placement for an operation on these items, which names the pass's other keys on tokens."""
+        selected = {item["key"] for item in items}
+        shareable = filter(token_users.can_be_shared, self._locations)
+        return replace(self._placement, other_locations=[key for key in shareable if key not in selected])
+
+    def _list_sealed_keys(self) -> dict[str, str]:
+        """Return, by key ID, the digests of the sealed keys that this pass has stored in the vault."""
+        return {receipt["key_id"]: receipt["sealed_key"] for receipt in self._sealer.receipts}
+
+    def _list_predicted_keys(self) -> set[str]:
+        """Return the locations at which a real run would have generated a key; none outside check mode."""
+        return list_new_keys(self._outcome.generated) if self._host.check_mode else set()
+
+    def _predict_keys_of_csrs(self) -> dict[str, PredictedKey]:
+        """Return, by the path of each CSR that a real run would write, its key; nothing outside check mode."""
+        if not self._host.check_mode:
+            return {}
+        new_keys = self._list_predicted_keys()
+        # A CSR that only gets another mode or owner is returned in its row.
+        rewritten = {row["key"]: row for row in self._outcome.request_rows if row["changed"] and not row["request"]}
+        algorithms = {item["key"]: item["algorithm"] for item in self._items["private_key"]}
+        keys = {}
+        for item in self._items["csr"]:
+            has_statement = bool(item.get("possession"))
+            if item["key"] in new_keys:
+                keys[item["path"]] = PredictedKey(algorithm=algorithms.get(item["key"]), has_statement=has_statement)
+            elif item["key"] in rewritten:
+                row = rewritten[item["key"]]
+                keys[item["path"]] = PredictedKey(row["key_id"], row["algorithm"], row["usage"], has_statement)
+        return keys
+
+    def _reserve_locations(self) -> None:
+        """Let no archived key move to a copy, even if the keys are later archived in parts."""
+        found = {row["key"]: row["key_id"] for row in self._outcome.generated.rows}
+        key_ids = {item["key"]: found.get(item["key"]) for item in self._items["key_archive"]}
+        reserved = [*self._placement.reserved_locations, *lost_keys.list_reserved(key_ids)]
+        self._placement = replace(self._placement, reserved_locations=reserved)
+
+    def _update_expected(self, outcome: Outcome[Any]) -> None:
+        """Update the keys that are expected on the host, after an operation has changed some or found them lost."""
+        host = self._host
+        if host.vault is None:
+            return
+        expected = self._placement.expected
+        if outcome.changed and not host.check_mode:
+            expected = None  # read it from the vault again
+        if outcome.lost_keys:
+            from_receipts = {location_notes.normalize(key): key_id for key, key_id in outcome.lost_keys.items()}
+            from_vault = lost_keys.find_expected_keys(host.vault, host.name, [], expected).on_host
+            expected = {**from_receipts, **from_vault}
+        self._placement = replace(self._placement, expected=expected)
+
+
+def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:
+    """Return the locations at which an outcome of the generation has a new key."""
+    return {row["key"] for row in generated.rows if row["action"] in ("created", "replaced")}
+
+
+def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, str]:
+    """Return, by location, why a new ML-KEM key could not be archived to these recovery groups."""
+    kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
+    locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
+    if not locations:
+        return {}
+    groups, recipients, _warnings = archiving.read_groups(settings)
+    refusal = layered_archives.find_refusal(groups, recipients.keys())
+    return dict.fromkeys(locations, refusal["message"]) if refusal else {}

@@ -1,0 +1,182 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The batches of rotated_keys, which notice when another run has changed a key between two of them.
+
+A module's options travel with its step. Writes whose outcome can be predicted wait for the next call
+(deferred_writes.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
+    key_archive,
+    key_certificate,
+    key_rotation,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchStep, StepReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import (
+    BATCH,
+    DeferredStep,
+    Request,
+    WatchedKey,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    SendStep,
+    explain_malformed_reply,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
+    BatchConnection,
+    Inspection,
+    StepCall,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import deferred_writes, rotation_rows
+
+KeyInspection = Inspection[key_rotation.InspectionReply, key_rotation.InspectionRow]
+
+#: The options that only the controller needs.
+_CONTROLLER_OPTIONS = ("keys", "exports", "previous", "recovery_groups")
+
+
+class Overtaken(Exception):
+    """Another process has changed these keys since this run last saw them. The call has changed nothing.
+
+    Without keys, deferred writes did not go as predicted, and the call has run nothing after them.
+    """
+
+    def __init__(self, keys: Sequence[str]) -> None:
+        """Keep the key references."""
+        super().__init__()
+        self.keys = keys
+
+
+class RotationConnection(BatchConnection):
+    """A batch connection whose calls may raise Overtaken. The queued and deferred writes are then no longer kept.
+
+    Attributes:
+        fingerprints: By key reference, the digest of the key's files after the last call that watched it.
+    """
+
+    def __init__(
+        self, send: SendStep, disks: Sequence[DiskItem], read_archive_settings: Callable[[], Mapping[str, object]]
+    ) -> None:
+        """Start without a call; the first one also inspects these disks.
+
+        Args:
+            read_archive_settings: Returns the options of key_archive other than its keys. Most tasks need none.
+        """
+        super().__init__(send, disks, dict.fromkeys(_CONTROLLER_OPTIONS))
+        self.fingerprints: dict[str, str] = {}
+        self._read_archive_settings = read_archive_settings
+        self._watched: list[key_rotation.KeyItem] = []
+        #: While deferring is allowed: the keys after they are sealed, and the inspection that gets the prediction.
+        self._deferrable: tuple[KeyInspection, KeyInspection] | None = None
+        self._deferred: list[deferred_writes.DeferredCall] = []
+        self._deferred_keys: list[key_rotation.KeyItem] = []
+        self._has_deferred = False
+
+    @property
+    def has_deferred_writes(self) -> bool:
+        """Whether writes that operations consider done wait for the next call."""
+        return bool(self._deferred)
+
+    def watch(self, items: Iterable[key_rotation.KeyItem]) -> None:
+        """Make the next calls raise Overtaken if another process changes one of these keys."""
+        self._watched = list(items)
+
+    def allow_deferring(self, inspection: KeyInspection) -> None:
+        """Let the certificates of the watched keys wait for the next call, at most once in a task.
+
+        ``inspection`` is that of the watched keys. It then gets a predicted reply.
+        """
+        if not self._has_deferred:
+            sealed = self.attach(key_rotation.INSPECT, None, self._watched, after=key_archive.STEPS)
+            self._deferrable = (sealed, inspection)
+
+    def end_deferring(self) -> None:
+        """Defer no further writes."""
+        if self._deferrable:
+            sealed, _inspection = self._deferrable
+            sealed.detach()
+        self._deferrable = None
+
+    def send_deferred(self) -> None:
+        """Send the deferred writes, unless a call has taken them along."""
+        if self._deferred:
+            self._run([])
+
+    def _fetch_answers(self, steps: Sequence[StepCall]) -> list[StepReply]:
+        return self._defer(steps) or super()._fetch_answers(steps)
+
+    def _defer(self, steps: Sequence[StepCall]) -> list[StepReply]:
+        """Keep these writes for the next call, and return their predicted answers; none if they must run now."""
+        if self._deferrable is None or not deferred_writes.are_deferrable(steps):
+            return []
+        sealed, inspection = self._deferrable
+        before = sealed.reply
+        self.end_deferring()
+        if before is None:
+            return []
+        rotation_rows.check_unverified_rows(self._watched, before)
+        prediction = deferred_writes.predict(steps, inspection.call, before)
+        if prediction is None:
+            return []
+        self._deferred = prediction.calls
+        self._deferred_keys = self._watched
+        self._has_deferred = True
+        inspection.answer = prediction.inspection
+        return prediction.replies
+
+    def _exchange(self, steps: Sequence[StepCall], inspections: Sequence[StepCall]) -> BatchReply:
+        request = Request(
+            watched=self._list_watched(steps),
+            deferred=[DeferredStep(step=self._encode(write.call), expected=write.expected) for write in self._deferred],
+            steps=[self._encode(call) for call in steps],
+            inspections=[self._encode(call) for call in inspections],
+        )
+        self._deferred = []
+        self._deferred_keys = []
+        reply = self._send_batch(BATCH, request, **self._withheld_options)
+        with explain_malformed_reply("its keys"):
+            if not set(reply["overtaken"]) <= {key["key"] for key in request["watched"]}:
+                raise FormatError("an overtaken key is not of this task")
+        if reply["overtaken"]:
+            self._watched = [item for item in self._watched if item["key"] not in reply["overtaken"]]
+            raise Overtaken(reply["overtaken"])
+
+        self.fingerprints.update(reply["fingerprints"])
+        if request["deferred"] and reply["mispredicted"]:
+            raise Overtaken([])
+        return reply
+
+    def _list_watched(self, steps: Sequence[StepCall]) -> list[WatchedKey]:
+        """Return the keys to compare. ACME challenges are withdrawn whatever has happened to their keys."""
+        if any(call.step is key_certificate.WITHDRAW for call in steps):
+            return []
+        watched = []
+        items = {item["key"]: item for item in (*self._deferred_keys, *self._watched)}
+        for item in items.values():
+            watched.append(
+                WatchedKey(
+                    key=item["key"],
+                    certificate=item["certificate"],
+                    request=item["request"],
+                    rotation_dir=item["rotation_dir"],
+                    fingerprint=self.fingerprints.get(item["key"]),
+                )
+            )
+        return watched
+
+    def _encode(self, call: StepCall) -> BatchStep:
+        """Return a step with all the options that its flow needs. An issuer may have secrets, and is never sent."""
+        options = dict(call.options)
+        if call.step in key_archive.STEPS:
+            options = {**self._read_archive_settings(), **options}
+        elif call.step in key_certificate.STEPS:
+            options["keys"] = [{**item, "issuer": None} for item in options["keys"]]
+        return call.encode(options)
