@@ -31,7 +31,7 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
@@ -120,7 +120,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
         absent: The locations of the age identities that this run has removed or given up, or would have.
     """
 
-    settings: protocol.ArchiveSettings
+    settings: protocol.ArchiveSettings = field(repr=False)
     placement: Placement
     sealer: Sealer
     owners: Mapping[str, str] | None = None

@@ -64,7 +64,7 @@ class DiskEnrolment:
 
     host: ManagedHost
     items: Sequence[protocol.DiskItem] = field(repr=False)
-    settings: ArchiveSettings
+    settings: ArchiveSettings = field(repr=False)
     expected: Mapping[str, str] | None = field(repr=False)
     read_credential: Callable[[str], Mapping[str, object]] = field(repr=False)
 

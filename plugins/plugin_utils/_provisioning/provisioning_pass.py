@@ -79,7 +79,7 @@ class PassSettings:
             left to the caller.
     """
 
-    archiving: key_archive.ArchiveSettings
+    archiving: key_archive.ArchiveSettings = field(repr=False)
     placement: Placement
     ca_obstacles: Mapping[str, str] = field(default_factory=dict)
     fatal_at_first: ErrorClasses = HOST_WIDE
