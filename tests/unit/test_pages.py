@@ -14,6 +14,7 @@ from pathlib import Path
 import page_tables
 import pytest
 import yaml
+from manual.tutorial import read_sections
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
@@ -133,3 +134,16 @@ def test_every_module_role_and_playbook_has_its_row() -> None:
     assert [name for name in names if f"`{name}`" not in modules] == []
     names = [path.stem for path in FILES if path.parent == CHECKOUT / "playbooks"]
     assert [name for name in names if f"| `{name}` |" not in playbooks] == []
+
+
+@pytest.mark.parametrize("section", ["Keys and CSRs", "ACME", "Your own CA", "Installation and renewal"])
+def test_the_options_of_other_tools_are_translated_to_options_that_exist(section: str) -> None:
+    schema = (CHECKOUT / "schemas/inventory.schema.json").read_text()
+    known = set(re.findall(r'"([^"]+)"', schema))
+    known.update(path.stem for path in CHECKOUT.glob("playbooks/*.yml"))
+
+    text = read_sections("docs/how-to/from-other-tools.md")[section]
+    last_column = "\n".join(re.findall(r"([^|]*)\|$", text, re.MULTILINE))
+    named = set(re.findall(r"`(?:request\.)?([a-z][a-z_]+)(?:`|: )", last_column))
+    assert len(named) > 4
+    assert named - known == set()

@@ -146,11 +146,12 @@ def start_dns_server(folder: Path) -> Iterator[DnsServer]:
 
 
 @contextlib.contextmanager
-def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
+def start_pebble(folder: Path, reuses_authorizations: bool = False, http_port: int = 80) -> Iterator[Pebble]:
     """Run the ACME test server Pebble with its files in ``folder``, and yield its URLs and client settings.
 
     An account key is generated. The server requires external account binding and rejects 30% of nonces. With
-    ``reuses_authorizations``, it does not ask again for a challenge that has succeeded.
+    ``reuses_authorizations``, it does not ask again for a challenge that has succeeded. It fetches HTTP-01
+    responses from ``http_port``.
     """
     prerequisites.require("pebble")
     folder.mkdir(parents=True)
@@ -174,7 +175,7 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
         "managementListenAddress": f"127.0.0.1:{management}",
         "certificate": settings["ca_cert"],
         "privateKey": str(folder / "tls.key"),
-        "httpPort": 80,
+        "httpPort": http_port,
         "tlsPort": 443,
         "externalAccountBindingRequired": True,
         "externalAccountMACKeys": {"fleet": settings["eab_hmac_key"]},
