@@ -139,7 +139,7 @@ def test_every_module_role_and_playbook_has_its_row() -> None:
 @pytest.mark.parametrize("section", ["Keys and CSRs", "ACME", "Your own CA", "Installation and renewal"])
 def test_the_options_of_other_tools_are_translated_to_options_that_exist(section: str) -> None:
     schema = (CHECKOUT / "schemas/inventory.schema.json").read_text()
-    known = set(re.findall(r'"([^"]+)"', schema))
+    known = set(re.findall(r'"(\w+)"', schema))
     known.update(path.stem for path in CHECKOUT.glob("playbooks/*.yml"))
 
     text = read_sections("docs/how-to/from-other-tools.md")[section]
