@@ -4,7 +4,7 @@
 
 """Build the audit's outcome: the data that is returned, stored in audit.json and shown in reports.
 
-docs/reference/audit.md describes the format, ``keyops-audit/1``.
+The return documentation of fleet_audit describes the format, ``keyops-audit/1``.
 """
 
 from __future__ import annotations

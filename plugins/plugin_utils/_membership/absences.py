@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read and write absence notes: an agent is lost, has left or has failed a proof (docs/formats.md, "Absent agents").
+"""Read and write absence notes: an agent is lost, has left or has failed a proof (docs/formats.md).
 
 The notes are stored in the vault, so they reach tasks that have no recovery groups or an outdated inventory, and
 credentials that cannot read proofs.
