@@ -45,6 +45,10 @@ class WriteAbandoned(Exception):
     """The host could not make a tentative write, or a queued one before it, and has run no later step."""
 
 
+class QueuedWriteFailed(HostFailed):
+    """A queued write has failed, and the host has run no later step. The queue is empty."""
+
+
 @dataclass
 class StepCall:
     """A step with its input.
@@ -153,7 +157,7 @@ class BatchConnection(HostConnection, abc.ABC):
         A step that belongs in no batch, such as one that changes a disk, is a call of its own.
 
         Raises:
-            HostFailed: The step has failed, or a queued one before it.
+            HostFailed: The step has failed; QueuedWriteFailed if a queued one has.
             WriteAbandoned: See ``queue_tentative``.
         """
         if not step.module:
@@ -223,10 +227,12 @@ class BatchConnection(HostConnection, abc.ABC):
             call.is_answered = True
             if not answer.get("failed"):
                 continue
-            if position < len(queued) and any(write.is_tentative for write in queued):
-                self._queued = [write for write in queued[position:] if not write.is_tentative]
-                raise WriteAbandoned
-            raise HostFailed(dict(answer))
+            if position >= len(queued):
+                raise HostFailed(dict(answer))
+            if not any(write.is_tentative for write in queued):
+                raise QueuedWriteFailed(dict(answer))
+            self._queued = [write for write in queued[position:] if not write.is_tentative]
+            raise WriteAbandoned
         with explain_malformed_reply("its steps"):
             if len(answers) != len(steps):
                 raise FormatError("the replies do not match them")

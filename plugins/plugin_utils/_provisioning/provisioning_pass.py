@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
     layered_archives,
@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
     BatchConnection,
+    QueuedWriteFailed,
     WriteAbandoned,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
@@ -66,6 +67,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
 
 _Requested = Outcome[csr.Row]
+
+
+class _ReceiptsNotWritten(Exception):
+    """Ends the isolation of the CSRs, which would blame their keys for this failure of the archiving."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__()
+        self.failure = failure
 
 
 @dataclass(frozen=True)
@@ -171,7 +180,7 @@ class ProvisioningPass:
             self._request_and_certify()
         self._inspections.csrs.detach()
         self._inspections.certificates.detach()
-        self._record_certificates(outcome.archived)  # 5
+        self._record_certificates()  # 5
 
     def _send_receipts(self) -> None:
         """Send the receipts that no call has taken along."""
@@ -214,19 +223,40 @@ class ProvisioningPass:
     def _request_and_certify(self) -> None:
         """Write the CSRs, and then obtain and install the certificates."""
         outcome = self._outcome
-        all_items = self._items["csr"]
-        prediction = self._inspections.csrs.take()
-
-        def request(items: Sequence[csr.KeyItem]) -> Outcome[csr.Row]:
-            job = requesting.Requesting(self._host, items, self._list_sealed_keys())
-            return requesting.request(job, prediction if len(items) == len(all_items) else None)
-
-        requested = isolation.run_isolated(_Requested, all_items, request)
+        try:
+            requested = self._request()
+        except _ReceiptsNotWritten as interruption:
+            self._stop_sealed_keys(interruption.failure)
+            requested = self._request()
         outcome.requested = outcome.accept(requested)
         if outcome.fatal:
             return
         self.exclude_keys(requested.errors)
         outcome.certified = outcome.accept(self._certify(self._inspections.certificates.take()))
+
+    def _request(self) -> Isolated[Outcome[csr.Row]]:
+        """Write the CSRs. The first call also writes the queued receipts, and may raise _ReceiptsNotWritten."""
+        all_items = self._items["csr"]
+        prediction = self._inspections.csrs.take()
+
+        def request(items: Sequence[csr.KeyItem]) -> Outcome[csr.Row]:
+            job = requesting.Requesting(self._host, items, self._list_sealed_keys())
+            try:
+                return requesting.request(job, prediction if len(items) == len(all_items) else None)
+            except QueuedWriteFailed as error:
+                raise _ReceiptsNotWritten(Failure.of_error(error)) from error
+
+        return isolation.run_isolated(_Requested, all_items, request)
+
+    def _stop_sealed_keys(self, failure: Failure) -> None:
+        """Fail the archiving of the keys that this pass has sealed, because the host has no receipts for them."""
+        archived = self._outcome.archived or Archived()
+        sealed_ids = self._list_sealed_keys()
+        errors = {row["key"]: failure.build_row() for row in archived.rows if row["key_id"] in sealed_ids}
+        failures = [failure, archived.failure] if archived.failure else [failure]
+        failed = replace(archived, failure=Failure.join(failures))
+        self._outcome.archived = self._outcome.accept(Isolated(failed, errors))
+        self.exclude_keys(errors)
 
     def _certify_drafts(self) -> bool:
         """Obtain certificates for the host's drafts, and write them with the CSRs in one call.
@@ -286,8 +316,9 @@ class ProvisioningPass:
                 errors[row["key"] or row["path"]] = row["error"]
         return Isolated(certified, errors, is_fatal=bool(certified.failure) and not errors)
 
-    def _record_certificates(self, archived: Archived) -> None:
+    def _record_certificates(self) -> None:
         """Add the new certificates to the archive records."""
+        archived = self._outcome.archived or Archived()
         newly_certified = {row["key"] for row in self._outcome.certificate_rows if row["changed"]}
         has_record = any(item["key"] in newly_certified for item in self._items["key_archive"])
         if not has_record or self._settings.is_write_deferred():

@@ -113,6 +113,27 @@ def test_a_first_provision_takes_three_calls(site):
     assert not any("not archived" in warning for warning in first.get("warnings", ()))
 
 
+@pytest.mark.parametrize("issuer", ["file CA", "self_signed"])
+def test_a_receipt_that_cannot_be_written_is_the_cause_and_stops_only_its_key(site, issuer):
+    if issuer == "self_signed":  # there are no drafts
+        site.www["issuer"] = issuer
+    obstacle = site.host.folder / "state/receipts"
+
+    def obstruct():
+        obstacle.parent.mkdir(mode=0o700, exist_ok=True)
+        obstacle.touch()
+
+    site.before_call(3, obstruct)
+    with pytest.raises(FileError) as failure:
+        site.provision(site.mail, site.www)
+    assert failure.value.result["failed_keys"] == [site.mail["key"]] and "require_receipt" not in str(failure.value)
+    assert Path(site.www["certificate"]).exists() and not Path(site.mail["request"]["path"]).exists()
+
+    obstacle.unlink()
+    site.host.on_relay = None
+    assert site.provision(site.mail, site.www)["changed"] and Path(site.mail["certificate"]).exists()
+
+
 @pytest.mark.system
 def test_a_signing_key_takes_two_calls(site):
     site.provision(site.www)
