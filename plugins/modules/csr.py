@@ -69,7 +69,7 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: One item per item of O(keys), in the same order.
-  returned: always
+  returned: success
   type: list
   elements: dict
   contains:

@@ -97,7 +97,7 @@ recipients:
   version_added: 1.1.0
 results:
   description: One item per item of O(keys), in the same order.
-  returned: always
+  returned: success, and with some failures
   type: list
   elements: dict
   contains:
@@ -158,7 +158,7 @@ warnings:
   description: >-
     Evidence on the host that could not be read, one sentence for each file or directory. The event log records the
     first warning and the total number.
-  returned: always
+  returned: when there are any
   type: list
   elements: str
 lost_keys:

@@ -302,7 +302,7 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: One item per item of O(keys), in the same order, followed by one per key that O(search) found.
-  returned: always
+  returned: success
   type: list
   elements: dict
   contains:
@@ -915,7 +915,7 @@ not_looked_at:
     - The search lists at most 100 entries, followed by the number of the remaining ones.
     - If a host returns more rows of one kind than O(search.max_results) allows, the controller drops the excess,
       reports that here, and sets RV(searched.complete) to V(false).
-  returned: always
+  returned: success
   type: list
   elements: str
 spool_id:
