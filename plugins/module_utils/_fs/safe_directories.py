@@ -30,15 +30,17 @@ _TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 _O_PATH = getattr(os, "O_PATH", os.O_RDONLY)
 _LINK_LIMIT = 40
 
+#: The user may never have given the path: many are derived from another one, such as those that end in ".next".
+IS_DIRECTORY = "it is a directory; if you gave this path, give that of a file; otherwise move the directory away"
 _REMEDIES = {
     errno.ENOENT: "it does not exist",
     errno.EBUSY: "it is a mount point, as when a container mounts a single file; mount its directory instead",
     errno.EROFS: "the file system is read-only",
     errno.ENOSPC: "the disk is full; free some space and run again",
     errno.EDQUOT: "the disk quota is used up; free some space and run again",
-    errno.EISDIR: "it is a directory; give the path of a file",
+    errno.EISDIR: IS_DIRECTORY,
     errno.ENOTDIR: "a component of the path is not a directory",
-    errno.ELOOP: "it is a symbolic link; give the path of the file itself",
+    errno.ELOOP: "it is a symbolic link; give the path of the file itself, or remove the link if you gave no such path",
     errno.ENXIO: "it is not a regular file",
     errno.ENAMETOOLONG: "the name is too long",
     errno.EXDEV: "its new name is on another file system or mount; choose a directory on the same one",

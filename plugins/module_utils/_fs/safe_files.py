@@ -29,7 +29,7 @@ from typing import TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, file_owners, safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import IS_DIRECTORY, explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 #: Private keys and our own formats are far smaller.
@@ -343,7 +343,7 @@ def _read_open_file(file: int, path: str, limit: int) -> ExistingFile:
     """Read an open file, or raise FileError unless it is a regular file of at most ``limit`` bytes."""
     status = os.fstat(file)
     if stat.S_ISDIR(status.st_mode):
-        raise FileError(f"{path}: it is a directory; give the path of a file")
+        raise FileError(f"{path}: {IS_DIRECTORY}")
     if not stat.S_ISREG(status.st_mode):
         raise FileError(f"{path}: it is not a regular file")
     try:

@@ -390,3 +390,10 @@ def test_content_is_not_in_a_repr(tmp_path):
     path.write_bytes(b"secret")
     assert "secret" not in repr(safe_files.read_existing(str(path)))
     assert "secret" not in repr(safe_files.NewFile(str(path), b"secret"))
+
+
+def test_the_remedy_for_a_directory_also_suits_a_derived_path(tmp_path):
+    path = tmp_path / "tls.csr.next"
+    path.mkdir()
+    with pytest.raises(FileError, match=r"it is a directory; .* move the directory away"):
+        safe_files.read_existing(str(path), 100)
