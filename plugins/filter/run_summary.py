@@ -291,10 +291,22 @@ def _read_host_failure(variables: Mapping[str, Any], known: Sequence[_Outcome]) 
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield the entries of the role provision, and one for each failed key whose problem none of them shows."""
+    outcomes = list(_read_provision_steps(variables))
+    yield from outcomes
+    reported = {outcome.row.get("key") for outcome in outcomes if outcome.undone}
+    for key in variables.get("__keyops_provisioned", {}).get("failed_keys", ()):
+        if key not in reported:
+            yield _Outcome({"key": key}, "FAILED", True)
+
+
+def _read_provision_steps(variables: Mapping[str, Any]) -> Iterator[_Outcome]:
     """Yield run summary entries on generating, archiving and certifying keys, from a host's registered results."""
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
-        yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
+        for outcome in _read_result(variables.get("__keyops_provisioned", {}), part, verb):
+            if outcome.text != "archived" or not _has_only_new_certificate(variables, outcome.row["key"]):
+                yield outcome
     yield from _read_disks(variables.get("__keyops_provisioned", {}).get("disks", ()))
     for key in variables.get("__keyops_provisioned", {}).get("without_request", ()):
         yield _Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
@@ -306,6 +318,15 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
         if row["problem"]:
             done = row["key"] in certified
             yield _Outcome(row, "certified" if done else "NOT certified", not done)
+
+
+def _has_only_new_certificate(variables: Mapping[str, Any], key: str) -> bool:
+    """Return whether provision has certified a key, and has changed nothing else in its existing archive record."""
+    diffs = variables["__keyops_provisioned"].get("diff", ())
+    before = [diff["before"] for diff in diffs if diff.get("before_header") == f"{key} (archive)"]
+    if not before or any(state.get("outdated") != ["certificates"] for state in before):
+        return False
+    return key in _find_certified(variables, "__keyops_provisioned")
 
 
 def _read_archive(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:

@@ -131,3 +131,32 @@ def test_the_failure_of_a_host_is_not_hidden_by_another_error_of_one_of_its_keys
     row = {"key": "/a", "refusal": {"class": "E", "message": "/a: it signs"}}
     lines = explain("archive", __keyops_archived={"results": [row]}, __keyops_host_failure="why")
     assert lines == ["h /a: NOT archived", "  it signs", "  Error class: E", "h: FAILED", "  why"]
+
+
+def test_a_failed_key_without_a_row_is_named() -> None:
+    provisioned = {
+        "failed": True,
+        "error_class": "WrongPin",
+        "failed_keys": ["/gone", "pkcs11:object=www"],
+        "generated": {"results": [{"key": "/gone", "state": "lost"}]},
+    }
+    lines = run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"])
+    assert lines == ["h: FAILED (WrongPin)", "h /gone: LOST", "h pkcs11:object=www: FAILED"]
+
+
+@pytest.mark.parametrize(
+    ("earlier_changes", "text"),
+    [
+        ([], "certified"),
+        ([{"archived": False}], "archived, certified"),
+        ([{"archived": True, "outdated": ["recovery_groups"]}], "archived, certified"),
+    ],
+)
+def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_changes: list[dict], text: str) -> None:
+    changes = [*earlier_changes, {"archived": True, "outdated": ["certificates"]}]
+    provisioned = {
+        "archived": {"results": [{"key": "/a", "changed": True}]},
+        "certified": {"results": [{"key": "/a", "changed": True, "problem": "missing"}]},
+        "diff": [{"before_header": "/a (archive)", "before": before} for before in changes],
+    }
+    assert run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
