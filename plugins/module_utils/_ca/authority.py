@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
     certificate_signature,
@@ -214,7 +214,7 @@ class CertificateAuthority:
             if constraints:
                 forbidden_names = name_constraints.list_forbidden(constraints, names)
                 if forbidden_names:
-                    names_text = ", ".join(forbidden_names[:3])
+                    names_text = join_first(forbidden_names, 3)
                     remedy = offer("correct the names in the request, or use another issuer", "correct")
                     raise IssuerRefused(f"the CA's name constraints do not permit {names_text}; {remedy}")
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
@@ -27,3 +28,11 @@ def escape_controls(text: str) -> str:
     if text.isprintable():  # a fast path: no such character is printable
         return text
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+
+
+def join_first(names: Sequence[str], limit: int, separator: str = ", ") -> str:
+    """Join at most ``limit`` names for a message, followed by the number of the others."""
+    text = separator.join(names[:limit])
+    if len(names) > limit:
+        text += f" and {len(names) - limit} more"
+    return text

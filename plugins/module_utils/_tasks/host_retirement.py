@@ -10,6 +10,7 @@ import os
 import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
@@ -57,7 +58,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
     if os.path.isdir(state_dir):
         remaining = sorted(os.listdir(state_dir))
         if remaining:
-            warnings.append(f"{state_dir} was not removed, because it still contains {', '.join(remaining[:10])}")
+            warnings.append(f"{state_dir} was not removed, because it still contains {join_first(remaining, 10)}")
     return FlowResult(bool(files), [], warnings=warnings)
 
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records, short_ids
@@ -67,7 +68,7 @@ class KeyHistory:
         """Say how to request the keys that are certified for the owner's address, but archived for other owners."""
         names = sorted(self.other_owners)
         remedy = offer(f"Request them with keyops_key_owner={names[0]} and keyops_request_email={key_owner}", "correct")
-        listed = ", ".join(repr(name) for name in names[:_MAX_NAMED_OWNERS])
+        listed = join_first([repr(name) for name in names], _MAX_NAMED_OWNERS)
         return (
             f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy} "
             "(in recover_data, the owner is keyops_data_owner)"

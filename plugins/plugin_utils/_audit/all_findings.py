@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
@@ -280,7 +281,7 @@ def _find_archived_keys_that_sign(
         first_copies.setdefault(key.key_id or "", key)
 
     for key_id, evidence in evidence_by_key.items():
-        detail = "; ".join(piece.describe() for piece in evidence[:5])
+        detail = join_first([piece.describe() for piece in evidence], 5, "; ")
         if not any(piece.proof for piece in evidence):
             detail += ". Anyone could have created this evidence, so it raises an alarm but does not freeze the key"
 

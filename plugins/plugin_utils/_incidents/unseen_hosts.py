@@ -15,7 +15,7 @@ import os
 from collections.abc import Callable, Collection, Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
@@ -51,7 +51,7 @@ def require_none(
     if not unseen:
         return
 
-    listed = escape_controls(", ".join(unseen[:_MAX_NAMED_HOSTS]))
+    listed = escape_controls(join_first(unseen, _MAX_NAMED_HOSTS))
     correct = offer("If keyops_vault is wrong, correct it", "correct")
     provision = offer("run provision on these hosts", "run", playbook="provision")
     raise OptionError(

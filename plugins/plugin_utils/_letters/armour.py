@@ -25,6 +25,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import saved_mail
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
@@ -242,7 +243,7 @@ def join_parts(parts: Sequence[Part]) -> Message:
     numbers = range(1, parts[0].total + 1)
     missing = [str(number) for number in numbers if number not in data_by_number]
     if missing:
-        raise FormatError(f"it is incomplete: part {', '.join(missing[:10])} of {len(numbers)} is missing")
+        raise FormatError(f"it is incomplete: part {join_first(missing, 10)} of {len(numbers)} is missing")
 
     try:
         packed = b"".join(data_by_number[number] for number in numbers)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
@@ -32,7 +33,7 @@ def list_remaining_steps(purpose: str, rows: Sequence[Row]) -> list[str]:
     counts = Counter(row["state"] for row in left)
     steps = [f"{counts[state]} key(s) {state}: {_explain(purpose, state)}." for state in sorted(counts)]
     if awaited:
-        steps.append(f"Waiting for: {'; '.join(awaited[:_MAX_AWAITED])}.")
+        steps.append(f"Waiting for: {join_first(awaited, _MAX_AWAITED, '; ')}.")
     return steps
 
 

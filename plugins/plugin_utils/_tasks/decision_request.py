@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -139,14 +139,14 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     if not left_out:
         return chosen, []
     if listed_ids or not chosen:
-        text = f"keys: the decision cannot include {len(left_out)} of these keys: {', '.join(left_out[:5])}"
+        text = f"keys: the decision cannot include {len(left_out)} of these keys: {join_first(left_out, 5)}"
         remedy = offer("Leave them out", "correct")
         if any(reason.startswith(_HELD) for reason in reasons.values()):
             remedy += ", or " + offer("release their holds first", "request_decision", purpose="lift_hold")
         if any(reason.startswith(_IN_USE) for reason in reasons.values()):
             remedy += ". To end the use of a disk key, rotate it, retire its host, or provision with retired: true"
         raise OptionError(f"{text}. {remedy}")
-    return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"]
+    return chosen, [f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"]
 
 
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:

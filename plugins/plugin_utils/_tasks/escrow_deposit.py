@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
@@ -251,7 +252,7 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     if not other_keys:
         return keys, warnings
 
-    examples = ", ".join(format_key_name(key) for key in other_keys[:20])
+    examples = join_first([format_key_name(key) for key in other_keys], 20)
     warning = (
         f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: "
         f"{examples}. Run archive on their hosts with this group in keyops_recovery_groups"

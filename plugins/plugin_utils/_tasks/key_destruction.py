@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
@@ -203,11 +204,13 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
             kept.append(f"{row['key_id']} ({row['state']})")
     warnings = []
     if kept:
-        warnings.append(f"{len(kept)} keys were not destroyed: {', '.join(kept[:20])}")
+        warnings.append(f"{len(kept)} keys were not destroyed: {join_first(kept, 20)}")
 
     missing_approvals = list(dict.fromkeys(row["missing"] for row in results if row["missing"]))
     for agents in missing_approvals[:5]:
         warnings.append(f"the decision needs the approval of {agents}")
+    if len(missing_approvals) > 5:
+        warnings.append(f"{len(missing_approvals) - 5} more sets of agents must approve; the results name them")
 
     if results:
         deposit_paths = task.vault.list(paths.DEPOSITS, limit=100)

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     QuorumNotReached,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_hold as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -84,7 +85,7 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
     """Log and raise DestroyedRefused if the destruction of one of these keys began before its legal hold was added."""
     marked = sorted(destroyed_archives.find_marked(task.vault, key_ids))
     if marked:
-        text = f"{len(marked)} of {len(key_ids)} keys were being destroyed when the hold came: {', '.join(marked[:5])}"
+        text = f"{len(marked)} of {len(key_ids)} keys were being destroyed when the hold came: {join_first(marked, 5)}"
         if not task.check_mode:
             task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in marked], text)
         remedy = offer("run the audit for details", "run", playbook="audit")

@@ -22,6 +22,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
@@ -205,11 +206,11 @@ def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: b
     named = [row for row in rows if row["named"]]
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
     if blocked:
-        return f"Not restored: {'; '.join(blocked[:_MAX_NAMED_KEYS])}"
+        return f"Not restored: {join_first(blocked, _MAX_NAMED_KEYS, '; ')}"
     if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
 
-    locations = ", ".join(row["key"] for row in rows[:_MAX_NAMED_KEYS])
+    locations = join_first([row["key"] for row in rows], _MAX_NAMED_KEYS)
     remedy = offer("Add them, or name them in keyops_request_places", "correct")
     return f"Nothing was restored: keyops_keys of {host} has none of {locations}. {remedy}."
 
@@ -538,7 +539,7 @@ def _find_expected_by_owner(
         return {}
     if len(matching) > 1:
         raise OptionError(
-            f"former_host: keys of {owner!r} were archived from several hosts ({', '.join(matching[:10])}); name the "
+            f"former_host: keys of {owner!r} were archived from several hosts ({join_first(matching, 10)}); name the "
             f"one that {task.host} replaces, with -e keyops_former_host=NAME"
         )
     return expected_by_host[matching[0]]

@@ -24,6 +24,7 @@ from dataclasses import asdict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, OptionError, VaultStillUsed
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_migration as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
@@ -211,7 +212,10 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
     problems = _list_log_problems(destination, head)
     if problems and problems != _list_log_problems(source, head):
         raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
-    return [f"the source's log has a problem, which was copied with it: {problem.text}" for problem in problems[:10]]
+    warnings = [f"the source's log has a problem, which was copied with it: {found.text}" for found in problems[:10]]
+    if len(problems) > 10:
+        warnings.append(f"the source's log has {len(problems) - 10} more problems; see lifecycle_log_info")
+    return warnings
 
 
 def _list_log_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
@@ -231,7 +235,7 @@ def _warn_about_invalid_names(source: Vault) -> list[str]:
     if not names:
         return []
 
-    examples = ", ".join(repr(name[:100]) for name in names[:10])
+    examples = join_first([repr(name[:100]) for name in names], 10)
     return [f"the source contains entries that are not vault objects; they were not copied: {examples}"]
 
 

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, count, takewhile
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Returns an object's path, given the name of its series and its number.
@@ -171,7 +172,7 @@ def add(
             pending[name] = numbers[name] + 1
 
     if destroyed:
-        examples = ", ".join(sorted(destroyed)[:5])
+        examples = join_first(sorted(destroyed), 5)
         raise DestroyedRefused(
             f"{examples}: destroyed under dual control, and a destroyed key cannot be "
             "archived again; generate a new key. If no decision destroyed it, the vault server deleted it: see "

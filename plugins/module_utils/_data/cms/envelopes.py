@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NoKeyForData,
     TokenError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 
 #: Each try costs a private key operation and a decryption of the whole content, so large messages get fewer tries.
 MAX_TRIES = 64
@@ -233,7 +234,7 @@ def build_no_key_error(encrypted_keys: Sequence[EncryptedKey], unsupported_recip
         return NoKeyForData(f"it is encrypted to {others}, not to a public key in a supported way")
 
     descriptions = {_describe_recipient(encrypted_key.recipient) for encrypted_key in encrypted_keys}
-    listed = "; ".join(sorted(descriptions)[:5])
+    listed = join_first(sorted(descriptions), 5, "; ")
     return NoKeyForData(
         f"it is encrypted to none of the given keys (recipients: {listed}): an older or newer key may be needed"
     )

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
@@ -126,5 +127,5 @@ def _process_orders(
     if not errors:
         return result
     reasons = list(dict.fromkeys(str(error) for error in errors))
-    message = f"{len(errors)} of {len(rows)} CSRs failed: {'; '.join(reasons[:5])}"
+    message = f"{len(errors)} of {len(rows)} CSRs failed: {join_first(reasons, 5, '; ')}"
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}

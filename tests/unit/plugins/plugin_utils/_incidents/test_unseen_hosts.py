@@ -55,3 +55,9 @@ def test_a_known_or_retired_host_does_not_count(vault):
     require_none(vault, "known", [SAME_NAME])
     host_states.add(vault, "old", host_states.RETIRED, "scrapped")
     require_none(vault, "old", [SAME_NAME])
+
+
+def test_the_hosts_that_are_not_named_are_counted(vault):
+    hosts = [f"n{number:02}" for number in range(25)]
+    with pytest.raises(OptionError, match="n08, n09 and 15 more, where"):
+        unseen_hosts.require_none(vault, read_survey(vault, []), ["/www.key"], hosts, lambda _host: [SAME_NAME])
