@@ -11,3 +11,4 @@ breaking_changes:
   - "compromise, retire_host, private_key_info - a declared key in a directory that cannot be entered is an error, and no longer counts as absent."
 bugfixes:
   - "provision, archive, rotate - the keys of a person who has left stay theirs when their items get another owner; their successors are discarded."
+  - "compromise - tells hosts outside ``--limit`` from unreachable ones, and shortens long lists of hosts on the screen; the report names all."

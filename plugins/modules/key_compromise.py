@@ -151,7 +151,7 @@ left:
   type: list
   elements: str
 lines:
-  description: The lines of the report.
+  description: The lines of the report. With O(dest), long lists of hosts are shortened here, and complete in the file.
   returned: success
   type: list
   elements: str

@@ -26,6 +26,11 @@ CHECK_BY_HAND = (
     "Look at what was not checked. If a file there holds a stolen key, find out what uses it, then replace or "
     "delete it."
 )
+#: The headings of the sections that may have a line for every host of the inventory.
+FAILURES = "Failures"
+NOT_REACHED = "Hosts not reached"
+LEFT_OUT = "Hosts outside --limit or keyops_hosts, not searched"
+_MAX_SHOWN_HOSTS = 10
 _RECIPIENT_PREFIX_LENGTH = 24
 _REPORT_PREFIX = b"Reason:\n"
 _MAX_REPORT_SIZE = 256 * 1024 * 1024
@@ -61,6 +66,16 @@ def format_sections(sections: Iterable[Section]) -> list[str]:
         for line in lines:
             report.append(escape_controls(f"  {line}"))
     return report
+
+
+def shorten_host_lists(sections: Iterable[Section], hint: str) -> Iterator[Section]:
+    """Yield the sections for the screen, with long lists of hosts cut and counted. ``hint`` says where all are."""
+    for heading, lines in sections:
+        omitted = len(lines) - _MAX_SHOWN_HOSTS
+        if heading in (FAILURES, NOT_REACHED, LEFT_OUT) and omitted > 0:
+            yield heading, [*lines[:_MAX_SHOWN_HOSTS], f"({omitted} more; {hint})"]
+        else:
+            yield heading, lines
 
 
 def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     IdentifiedKey,
@@ -17,6 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, stolen_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import describe_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
+
+#: The report names all hosts in its sections.
+_MAX_NAMED_HOSTS = 10
 
 
 def explain_undecided(key_ids: Sequence[str]) -> str:
@@ -37,15 +41,21 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
         yield explain_undecided(undecided)
 
 
-def list_for_hosts(fleet: FleetCopies, only_copies: Collection[str]) -> Iterator[str]:
-    """Yield the steps for the hosts that were not reached, or that still have a stolen key.
+def list_for_hosts(fleet: FleetCopies, left_out: Collection[str], only_copies: Collection[str]) -> Iterator[str]:
+    """Yield the steps for the hosts that were left out or not reached, or that still have a stolen key.
 
     Args:
+        left_out: The hosts that the run did not try to search.
         only_copies: The stolen keys that may be needed to decrypt data, and that the agents cannot recover.
     """
-    unreached = [name for name, copies in fleet.items() if copies.problem]
+    if left_out:
+        listed = join_first(sorted(left_out), _MAX_NAMED_HOSTS)
+        include = offer("Run this again with all hosts included", "correct")
+        yield f"Hosts outside --limit or keyops_hosts were not searched: {listed}. {include}."
+
+    unreached = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
     if unreached:
-        text = f"Make {', '.join(unreached)} reachable, and run this again with that host included."
+        text = f"Make {join_first(unreached, _MAX_NAMED_HOSTS)} reachable, and run this again with that host included."
         for name in unreached:
             offer(text, "reach_host", host=name)
         yield text
@@ -71,7 +81,7 @@ def list_for_hosts(fleet: FleetCopies, only_copies: Collection[str]) -> Iterator
 def list_for_failures(hosts: Collection[str]) -> Iterator[str]:
     """Yield the step for the hosts on which the replacement of keys has failed."""
     if hosts:
-        yield offer(f"Fix the failure on {', '.join(hosts)}, and run this again.", "repeat")
+        yield offer(f"Fix the failure on {join_first(list(hosts), _MAX_NAMED_HOSTS)}, and run this again.", "repeat")
 
 
 def list_for_old_libraries(fleet: FleetCopies) -> list[str]:

@@ -136,6 +136,11 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
     return searches
 
 
+def _find_left_out(task: ControllerTask[protocol.Options], hosts: Iterable[str]) -> set[str]:
+    """Return the hosts that the run did not try to search. An unreachable host has a result, which says so."""
+    return set(hosts).difference(task.params["found"] or ())
+
+
 def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str]) -> dict[str, str]:
     """Return, by host, the error from replacing its keys, which is passed together with its search."""
     found = task.params["found"] or {}
@@ -431,7 +436,7 @@ def _list_remaining_steps(
     each host.
     """
     steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
-    steps += compromise_steps.list_for_hosts(copies, _find_only_copies(survey, copies))
+    steps += compromise_steps.list_for_hosts(copies, _find_left_out(task, copies), _find_only_copies(survey, copies))
     steps += compromise_steps.list_for_failures(_read_failures(task, copies))
     steps += compromise_steps.list_for_unreadable_keys(copies)
     upgrades = compromise_steps.list_for_old_libraries(copies)
@@ -513,7 +518,9 @@ def _write_report(
 
     undecided = _list_undecided_keys(task, key_ids)
     failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
-    unreached = [f"{name}: {on_host.problem}" for name, on_host in copies.items() if on_host.problem]
+    left_out = _find_left_out(task, copies)
+    tried = {name: on_host for name, on_host in copies.items() if name not in left_out}
+    unreached = [f"{name}: {on_host.problem}" for name, on_host in tried.items() if on_host.problem]
     unchecked = list(compromise_report.list_unchecked(copies))
 
     sections: list[compromise_report.Section] = [
@@ -528,10 +535,11 @@ def _write_report(
         ("Would be replaced" if check_mode else "NOT replaced", copies_in_use + disks.in_use),
         ("Disk keys that this run does NOT replace", disks.others),
         ("Switched, but a service may still use the stolen key", unconfirmed),
-        ("Failures", failures),
+        (compromise_report.FAILURES, failures),
         ("Other copies", compromise_report.describe_copies(stolen_copies.list_others(copies))),
         *revoked.list_sections(check_mode),
-        ("Hosts not reached", unreached),
+        (compromise_report.NOT_REACHED, unreached),
+        (compromise_report.LEFT_OUT, sorted(left_out)),
         ("Not checked", unchecked),
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
@@ -547,13 +555,19 @@ def _write_report(
 def _finish_report(
     task: ControllerTask[protocol.Options], sections: list[compromise_report.Section], remaining_steps: list[str]
 ) -> list[str]:
-    """Return the lines of a report. Except in check mode, add what is left to do, and write them to ``dest``."""
+    """Return the lines of a report. Except in check mode, add what is left to do, and write them to ``dest``.
+
+    With ``dest``, the returned lines are for the screen, so long lists of hosts are shortened.
+    """
     sections = [("Reason", [task.params["reason"]]), *sections]
     if not task.check_mode:
         sections.append(("Left to do", remaining_steps or ["Nothing."]))
     lines = compromise_report.format_sections(sections)
+    if not task.params["dest"]:
+        return lines
 
-    if task.params["dest"] and not task.check_mode:
+    if not task.check_mode:
         content = "".join(f"{line}\n" for line in lines).encode()
         safe_files.replace(safe_files.NewFile(os.path.abspath(task.params["dest"]), content))
-    return lines
+    hint = "without --check, the report lists all" if task.check_mode else "the report lists all"
+    return compromise_report.format_sections(compromise_report.shorten_host_lists(sections, hint))

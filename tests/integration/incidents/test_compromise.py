@@ -232,7 +232,9 @@ def test_a_stolen_key_is_replaced_again_after_a_restore(fleet):
     done = fleet.play("compromise", keys, keyops_compromised_keys=[stolen], keyops_hosts="web1")
     assert done.returncode == 2 and read_id(item) != stolen, done.stdout[-3000:] + done.stderr
     left = (fleet.directory / "report").read_text().partition("Left to do:\n")[2]
-    assert left == "  Make web2 reachable, and run this again with that host included.\n"
+    assert left == (
+        "  Hosts outside --limit or keyops_hosts were not searched: web2. Run this again with all hosts included.\n"
+    )
 
 
 def test_a_shared_keys_certificate_is_revoked_with_its_last_host(fleet):

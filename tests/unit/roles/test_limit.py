@@ -273,7 +273,7 @@ def test_compromise_succeeds_only_when_all_hosts_were_searched(fleet: Path) -> N
     arguments = ["-e", f"keyops_compromised_keys={(fleet / 'key-id').read_text()}"]
     (fleet / "scene/mail1/mail.key").unlink()
     partial = run(fleet, "compromise", *arguments, "--limit", "localhost,mail1")
-    assert partial.status == 2 and "Make mail2 reachable, and run this again with that host included" in partial.text
+    assert partial.status == 2 and "outside --limit or keyops_hosts were not searched: mail2." in partial.text
     run(fleet, "compromise", *arguments).assert_done("This report is in")
 
 

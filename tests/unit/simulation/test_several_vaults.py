@@ -94,7 +94,7 @@ def test_a_compromise_may_leave_out_only_the_hosts_of_another_vault(simulation):
     stolen_id = outside.key_id(Path(fleet.production.items["www"]["key"]))
     theft = {"keyops_compromised_keys": [stolen_id], "keyops_reason": "stolen"}
     partial = fleet.play("compromise", keyops_hosts=fleet.production.name, **theft)
-    assert f"Make {neighbour.name} reachable" in partial.message
+    assert f"keyops_hosts were not searched: {neighbour.name}." in partial.message
 
     outcome = fleet.succeed("compromise", keyops_hosts=f"all:!{fleet.staging.name}", **theft)
     assert "1 host(s) of another vault were not searched" in outcome.screen

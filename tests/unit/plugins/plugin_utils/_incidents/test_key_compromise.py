@@ -104,3 +104,20 @@ def test_a_recoverable_copy_is_to_be_removed(site):
     path = re.match(r"Remove mail1:(\S+) ", step)[1]
     site.host.run("private_key", keys=[{"key": path, "state": "absent"}])
     assert _report(site, key_id)["left"] == []
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_many_hosts_are_counted_on_the_screen_and_named_in_the_report(site, tmp_path, check_mode):
+    left_out = [f"out{number:02}" for number in range(25)]
+    found = {f"down{number:02}": {"unreachable": True, "msg": "timeout"} for number in range(12)}
+    options = {"key_ids": [site.generate()], "fleet": [*left_out, *found], "found": found, "check_mode": check_mode}
+    report = tmp_path / "report"
+    result = site.compromise(dest=str(report), **options)
+    counts = [line.partition(";")[0] for line in result["lines"] if line.endswith("the report lists all)")]
+    assert counts == ["  (2 more", "  (15 more"]
+    outside, unreached = result["left"][:2]
+    assert re.match(r"Hosts outside --limit .*: out00, .*, out09 and 15 more\. Run this again with all hosts", outside)
+    assert re.match(r"Make down00, .*, down09 and 2 more reachable", unreached)
+
+    complete = "\n".join(site.compromise(**options)["lines"]) if check_mode else report.read_text()
+    assert all(f"\n  {host}" in complete for host in options["fleet"])
