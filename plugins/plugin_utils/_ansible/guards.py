@@ -122,7 +122,7 @@ CA_KEY = PolicyCheck(
     "The key of a file or token CA signs a certificate",
     ("algorithms", *_STORAGE_RULES),
     refuses=True,
-    exceptions="Renewals, `compromise` and inherited rules only warn, so that services keep working.",
+    exceptions="Only an item's first certificate is refused, so that services keep working.",
 )
 ARCHIVING = PolicyCheck(
     "A key is archived",
