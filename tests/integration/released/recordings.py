@@ -11,6 +11,8 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
+from hsm import tokens
+from hsm.token_host import TokenHost
 from issuers import authorities
 from plays import story
 from simulation.player import playbooks
@@ -25,6 +27,7 @@ class Recording:
     Attributes:
         facts: What the writer noted for the tests, such as the inventory and key IDs.
         now: The time on the collection's clock, which starts just after the scenario was written.
+        token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -33,16 +36,26 @@ class Recording:
         self.now = datetime.datetime.fromisoformat(self.facts["written"]) + datetime.timedelta(minutes=1)
         agents = [story.Agent(path.name, path) for path in sorted(directory.glob("agents/*/"))]
         self.scene = story.Scene(directory, agents)
+        self.token_environments: dict[str, dict[str, str]] = {}
 
     def advance_clock(self, days: int) -> None:
         self.now += datetime.timedelta(days=days)
 
     def play(self, playbook: str, succeeds: bool = True, **variables: object) -> Outcome:
         """Run a playbook in this process with the recorded inventory, and assert whether it succeeds."""
-        site = Site(self.directory / "inventory.json", self.facts["shared"], self.facts["hosts"])
+        inventory = self.directory / "inventory.json"
+        site = Site(inventory, self.facts["shared"], self.facts["hosts"], token_environments=self.token_environments)
         outcome = playbooks.play(site, Run(playbook, variables))
         assert outcome.succeeded == succeeds, outcome.message or outcome.screen
         return outcome
+
+    def attach_token(self) -> TokenHost:
+        """Give the host mail1 its recorded token, for modules and playbooks."""
+        directory = self.directory / "mail1/hsm"
+        environment = {"SOFTHSM2_CONF": str(directory / "softhsm2.conf")}
+        self.token_environments["mail1"] = environment
+        store = tokens.Store(directory, tokens.SOFTHSM, environment, {"pin": self.facts["pin"]})
+        return TokenHost(store, "ops", self.directory / "mail1/state")
 
     def open_vault(self) -> Vault:
         """Open the vault for reading."""

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import random
 import re
@@ -14,7 +15,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from faults import killing
+from faults import killing, outside
 from harness import prerequisites, soak
 from plays import story
 
@@ -71,6 +72,29 @@ def test_an_upgrade_keeps_everything(fleet: Fleet) -> None:
         "openssl", "cms", "-decrypt", "-inform", "DER", "-in", "/srv/message.p7m", "-inkey", "/srv/mail1/encryption.key"
     )
     assert opened.stdout == "Encrypted before the upgrade.\n", opened.stderr
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("fleet", [RELEASED / "b7604eb.tar.xz"], ids=["1.1.0"], indirect=True)
+def test_an_upgraded_fleet_is_audited_and_rotated(fleet: Fleet) -> None:
+    key = fleet.folder / "files1/files.key"
+    released = key.read_bytes()
+    key_id = outside.key_id(key)
+
+    audit_variables = {
+        "keyops_audit_paths": ["/srv/{{ inventory_hostname }}"],
+        "keyops_audit_crypttab": "",
+        "keyops_audit_dir": "/srv/audit",
+    }
+    fleet.play("provision status audit", "-e", json.dumps(audit_variables))
+    audit = json.loads((fleet.folder / "audit/audit.json").read_text())
+    assert audit["status"]["counts"]["recoverable"] == 3
+    assert audit["summary"]["keys"] == 4
+    assert audit["findings"] == []
+
+    fleet.play("rotate", "-e", json.dumps({"keyops_rotate_key_ids": [key_id]}))
+    assert outside.key_id(key) != key_id
+    assert key.with_name(f"files.key.{key_id[:16]}").read_bytes() == released
 
 
 @pytest.mark.parametrize("fleet", [RELEASED / "a03f6f0.tar.xz"], ids=["before the layer"], indirect=True)

@@ -8,28 +8,19 @@ from __future__ import annotations
 
 import pytest
 from faults import outside
-from hsm import tokens
-from hsm.token_host import TokenHost
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 
-from .recordings import Load, Recording
+from .recordings import Load
 
 #: An object's ID on the token is a prefix of its key ID.
 ID_DIGITS = 40
 
 
-def attach_token(old: Recording) -> TokenHost:
-    directory = old.directory / "mail1/hsm"
-    environment = {"SOFTHSM2_CONF": str(directory / "softhsm2.conf")}
-    store = tokens.Store(directory, tokens.SOFTHSM, environment, {"pin": old.facts["pin"]})
-    return TokenHost(store, "ops", old.directory / "mail1/state")
-
-
 @pytest.mark.needs("softhsm2", "opensc")
 def test_pending_rotations_are_finished(load: Load) -> None:
     old = load("token")
-    token = attach_token(old)
+    token = old.attach_token()
     host = old.scene.machine("mail1")
     host.store = token.store
     keys = key_options(old.facts["items"], "key_rotation")
