@@ -137,4 +137,5 @@ options:
         type: str
 """
 
-    SUCCESSOR = OPTIONAL_SUCCESSOR.replace("    type: dict\n", "    type: dict\n    required: true\n", 1)
+    # With a type, because ansible-test reads plain assignments without running them.
+    SUCCESSOR: str = OPTIONAL_SUCCESSOR.replace("    type: dict\n", "    type: dict\n    required: true\n", 1)

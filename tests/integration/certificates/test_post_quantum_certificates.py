@@ -70,7 +70,10 @@ class Site:
         command = [other_openssl.find("3.6"), *arguments.split()]
         with subprocess.Popen(command, cwd=self.directory, stdout=subprocess.PIPE, text=True) as server:
             try:
-                yield next(line.split()[1] for line in server.stdout if line.startswith("ACCEPT"))
+                addresses = (line.split()[1] for line in server.stdout if line.startswith("ACCEPT"))
+                address = next(addresses, None)
+                assert address, "the server ended before it listened"
+                yield address
             finally:
                 server.terminate()
 

@@ -72,7 +72,7 @@ def softhsm(folder: Path) -> Iterator[Life]:
 def myeid(folder: Path) -> Iterator[Life]:
     with ExitStack() as stack:
         stores = [stack.enter_context(cards.myeid(folder / name, label)) for name, label in TOKENS]
-        yield Life(folder, *(TokenHost(store, label, folder) for store, (_, label) in zip(stores, TOKENS)), False)
+        yield Life(folder, *(TokenHost(store, label, folder) for store, (_name, label) in zip(stores, TOKENS)), False)
 
 
 TOKENS = (("first", "ops"), ("second", "ops"), ("own", "anna"))

@@ -186,7 +186,7 @@ def _lose_and_ask(world: World) -> str:
     lost = ["/etc/keyops/encryption.key", "/etc/keyops/agreement.key", "/etc/keyops/ml-kem.key", age_identities.FILE]
     for path in lost:
         (world.fleet.root("host1") / path[1:]).unlink()
-    (disk_key_id,) = disk_keys.read_sealed_keys(world, "host1")
+    (disk_key_id,) = list(disk_keys.read_sealed_keys(world, "host1"))
     wanted = {
         "keyops_request_places": lost,
         "keyops_request_keys": [{"key_id": disk_key_id, "key": disk_keys.RECOVERED}],

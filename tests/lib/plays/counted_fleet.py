@@ -78,10 +78,10 @@ class CountedFleet(NewFleet):
         sizes: list[int] = []
         with contextlib.ExitStack() as patches:
             patches.enter_context(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")))
-            patches.enter_context(_watch(playbooks._HostVariables, "raw_get", lambda host, _: reads.update([host])))
-            patches.enter_context(_watch(SqliteVault, "_list", lambda _, listed: sizes.append(len(listed))))
+            patches.enter_context(_watch(playbooks._HostVariables, "raw_get", lambda host, _raw: reads.update([host])))
+            patches.enter_context(_watch(SqliteVault, "_list", lambda _prefix, listed: sizes.append(len(listed))))
             for name in ("_create", "_exists", "_read", "_destroy"):
-                patches.enter_context(_watch(SqliteVault, name, lambda paths, _: sizes.append(len(paths))))
+                patches.enter_context(_watch(SqliteVault, name, lambda paths, _result: sizes.append(len(paths))))
             outcome = playbooks.play(site, run)
         return Cost(outcome, reads, len(sizes) + sum(sizes))
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from issuers.authorities import EC, CaFiles, create_csr, signed_by_openssl
+from issuers.authorities import CaFiles, create_csr, signed_by_openssl
 from plays import story
 from plays.story import openssl
 
@@ -48,7 +48,7 @@ class Estate:
         """The value of the option ``issuer`` that has certificates signed with the test CA's key file."""
         return {"authority": {"key": str(self.authority.key), "certificate": str(self.authority.certificate)}}
 
-    def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
+    def plant(self, name: str, *extensions: str, kind: list[str] | None = None) -> dict:
         """Create a key and its certificate on the test host with openssl, and return the key's inventory entry.
 
         ``extensions`` are X.509 extensions in openssl's syntax, and ``kind`` has the options of ``openssl genpkey``.

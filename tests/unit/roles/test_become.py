@@ -28,7 +28,7 @@ def load(path: Path) -> Any:
 
 
 def runs_module(action: str) -> bool:
-    collection, _, name = action.rpartition(".")
+    collection, _separator, name = action.rpartition(".")
     plugin = f"{ACTIONS[collection]}.plugins.action.{name}"
     if not importlib.util.find_spec(plugin):
         return name != "meta"

@@ -85,7 +85,7 @@ class Fleet:
         self.path.write_bytes(content)
 
     def adopt(self, count):
-        self.write(b"".join(tool("age-keygen") for _ in range(count)))
+        self.write(b"".join(tool("age-keygen") for _count in range(count)))
         self.run("provision")
         return list_secrets(self.path)
 
@@ -332,7 +332,7 @@ def test_a_host_shares_again_after_recovering_the_successor(fleet, rotations):
     fleet.run("provision")
     old_ids = fleet.key_ids
     fleet.item["split_shared"] = True
-    for _ in range(rotations):
+    for _count in range(rotations):
         fleet.run("rotate", keyops_rotate_key_ids=fleet.key_ids[:1], keyops_hosts="host1")
 
     variables = {**HOST, "keyops_host": other.name, "keyops_key_owner": "host1"}

@@ -138,7 +138,7 @@ def note_revocation(simulation, host):
 
 
 def test_signing_keys_may_differ(simulation):
-    for _ in range(2):
+    for _count in range(2):
         host = simulation.world.add_host("smime", "backup")
         host.items["smime"]["request"]["subject_alt_name"] = [f"email:{ADDRESS}"]
     assert WARNING not in run(simulation, "provision").screen

@@ -35,7 +35,7 @@ class Cluster:
         self.world.office.add_wrapping_keys()
         self.name = name
         self.hosts = []
-        for _ in range(size):
+        for _count in range(size):
             self.add_host()
 
     def add_host(self):

@@ -77,7 +77,7 @@ class Machine:
         return set(re.findall(r"^(?:FAILED|ERROR) test_it.py::(\w+)", result.stdout, re.MULTILINE))
 
     def needs(self, *arguments, **variables):
-        return self.python(TOOLS / "needs", *arguments, **variables)
+        return self.python(TOOLS / "needs.py", *arguments, **variables)
 
 
 @pytest.fixture

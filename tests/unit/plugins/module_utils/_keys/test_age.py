@@ -26,7 +26,7 @@ def list_recipients(data):
 
 
 def test_identities_of_age_keygen_are_read_and_written_unchanged():
-    data = b"".join(keygen() for _ in range(5))
+    data = b"".join(keygen() for _count in range(5))
     keys = age.list_keys(age.read_lines(data))
     assert list(keys) == list_recipients(data)
     assert [age.encode_identity(key) for key in keys.values()] == data.splitlines()[2::3]

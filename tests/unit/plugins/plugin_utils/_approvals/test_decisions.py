@@ -200,10 +200,11 @@ def test_a_page_of_another_decision_is_none_of_this_one(archive):
     with open_vault({"backend": "sqlite", "path": str(archive.scene.vault_path)}, True) as vault:
         pages = [decisions.read(vault, decision_id).pages[0] for decision_id in (first, second)]
         page = vault.read([paths.decision(pages[1])])[paths.decision(pages[1])]
-    with contextlib.closing(sqlite3.connect(archive.scene.vault_path)) as connection, connection:
+    with contextlib.closing(sqlite3.connect(archive.scene.vault_path)) as connection:
         for (trigger,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall():
             connection.execute(f"DROP TRIGGER {trigger}")
         connection.execute("UPDATE object SET content = ? WHERE path = ?", (page, paths.decision(pages[0])))
+        connection.commit()
     with pytest.raises(RequestMismatch):
         archive.destroy(first)
 

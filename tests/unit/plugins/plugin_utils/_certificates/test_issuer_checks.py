@@ -120,7 +120,7 @@ def test_the_check_fails_like_the_order(
     with pytest.raises(error_class, match="the CA with the key") as raised:
         check(issuer)
     reply = order(ca, issuer)
-    assert reply.error_class == type(raised.value).__name__
+    assert reply.error_class == raised.type.__name__
     assert str(raised.value).startswith(reply.error)
     assert "battery staple" not in str(raised.value)
 

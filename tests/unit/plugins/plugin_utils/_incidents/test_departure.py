@@ -425,7 +425,7 @@ def test_the_report_gives_present_locations_and_leaves_the_removal_to_do(station
     station.run("provision")
     station.run("rotate", keyops_rotate_key_ids=[read_key_id(item)])
 
-    report, _, left = station.leave().screen.partition("Left to do:")
+    report, _separator, left = station.leave().screen.partition("Left to do:")
 
     listed = re.findall(r"host1:(\S+) \(key (\w+)", report.partition("Archives")[2].partition("Items that")[0])
     assert set(listed) == {(copy.path, copy.key.key_id) for copy in station.simulation.state.copies}

@@ -50,8 +50,8 @@ def _read_state(site: Site) -> str:
 
 @pytest.mark.parametrize("is_gone", [False, True])
 def test_the_certificates_of_the_hosts_own_keys_are_revoked(site, is_gone):
-    _, mail = _add_certified_key(site, "mail")
-    _, signing = _add_certified_key(site, "signing", "signature")
+    _key_id, mail = _add_certified_key(site, "mail")
+    _key_id, signing = _add_certified_key(site, "signing", "signature")
     result = site.retire(is_gone=is_gone)
     assert set(site.revoked) == {mail, signing}
     assert result["left"] == []
@@ -62,7 +62,7 @@ def test_the_certificates_of_the_hosts_own_keys_are_revoked(site, is_gone):
 @pytest.mark.parametrize("is_gone", [False, True])
 @pytest.mark.parametrize("is_removed", [False, True])
 def test_the_certificate_of_a_delivered_key_stays_valid(site, is_removed, is_gone):
-    _, own = _add_certified_key(site, "mail")
+    _key_id, own = _add_certified_key(site, "mail")
     _add_certified_key(site, "alice")
     exports, rows = site.export(site.keys[1])
     if is_removed:
@@ -74,7 +74,7 @@ def test_the_certificate_of_a_delivered_key_stays_valid(site, is_removed, is_gon
 
 @pytest.mark.parametrize("is_gone", [False, True])
 def test_the_certificate_of_an_imported_key_stays_valid(site, is_gone):
-    _, own = _add_certified_key(site, "mail")
+    _key_id, own = _add_certified_key(site, "mail")
     key = site.directory / "alice.key"
     certificate = site.directory / "alice.pem"
     story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
@@ -141,8 +141,8 @@ def test_the_certificate_of_a_rotated_key_is_revoked(site, usage, is_gone):
 @pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("stage", removal_site.STAGES)
 def test_a_second_run_completes_an_interrupted_retirement(site, stage):
-    _, mail = _add_certified_key(site, "mail")
-    _, signing = _add_certified_key(site, "signing", "signature")
+    _key_id, mail = _add_certified_key(site, "mail")
+    _key_id, signing = _add_certified_key(site, "signing", "signature")
     site.retire(until=stage)
     result = site.retire()
     assert set(site.revoked) == {mail, signing}
@@ -163,7 +163,7 @@ def test_a_second_run_accepts_that_a_waived_key_is_gone(site, stage):
 
 
 def test_a_certificate_that_its_ca_did_not_revoke_is_offered_again_after_the_removal(site):
-    _, serial = _add_certified_key(site, "mail")
+    _key_id, serial = _add_certified_key(site, "mail")
     options = {"host": "mail1", "reason": "replaced", "recovery_groups": site.firm.groups()}
     site.host.run("host_retirement", found=site.search(), record=True, **options)
     site.remove_alone()
@@ -197,7 +197,7 @@ def test_a_key_that_cannot_be_read_stops_the_retirement_until_its_passphrase_is_
 
 
 def test_an_unrecoverable_key_that_left_earlier_stops_the_retirement_until_it_is_written_off(site):
-    key_id, _ = _add_certified_key(site, "mail")
+    key_id, _serial = _add_certified_key(site, "mail")
     site.remove_alone()
     site.keys.clear()
     site.lose_quorum()
@@ -209,7 +209,7 @@ def test_an_unrecoverable_key_that_left_earlier_stops_the_retirement_until_it_is
 
 
 def test_a_host_that_does_not_answer_is_retired_as_gone(site):
-    _, serial = _add_certified_key(site, "mail")
+    _key_id, serial = _add_certified_key(site, "mail")
     with pytest.raises(HostError, match="keyops_host_is_gone=true"):
         site.host.run("host_retirement", host="mail1", reason="replaced", found={"msg": "unreachable"})
     site.host.calls.clear()
@@ -219,7 +219,7 @@ def test_a_host_that_does_not_answer_is_retired_as_gone(site):
 
 
 def test_a_recorded_retirement_stops_provision_before_any_key_is_removed(site):
-    key_id, _ = _add_certified_key(site, "mail")
+    key_id, _serial = _add_certified_key(site, "mail")
     site.retire(until="record")
     assert site.has(key_id)
     site.declare("new", "signature")
@@ -230,7 +230,7 @@ def test_a_recorded_retirement_stops_provision_before_any_key_is_removed(site):
 
 @pytest.mark.parametrize("was_retired", [False, True])
 def test_a_compromised_host_is_not_trusted(site, was_retired):
-    key_id, _ = _add_certified_key(site, "mail")
+    key_id, _serial = _add_certified_key(site, "mail")
     site.compromise(host="mail1")
     if was_retired:
         site.retire(is_gone=True)

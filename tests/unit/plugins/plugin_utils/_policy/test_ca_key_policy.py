@@ -43,7 +43,7 @@ class Site:
     def rotate(self, **options: object) -> dict:
         return Roles(self.host).rotate([self.item], issuer=self.issuer, key_owner="web1", policy=ON_TOKEN, **options)
 
-    def certify(self, policy: object = ON_TOKEN, **options: object) -> dict:
+    def certify(self, policy: object, **options: object) -> dict:
         (item,) = key_options([self.item], "key_certificate", self.issuer)
         return self.host.run("key_certificate", keys=[{**item, **options}], policy=policy)
 
@@ -140,7 +140,7 @@ def test_key_on_a_token_is_evaluated_by_its_uri(site: Site) -> None:
 def test_renewal_warns_and_an_idle_run_does_not(site: Site) -> None:
     site.provision()
     assert count_citations(site.provision(ON_TOKEN)) == 0
-    assert count_citations(site.certify(renew=True)) == 1
+    assert count_citations(site.certify(ON_TOKEN, renew=True)) == 1
     assert site.count_issued() == 2
 
 

@@ -29,7 +29,7 @@ class Host:
     def manage(self, name, state, is_query):
         remaining = self.statuses[name]
         status = remaining.pop(0) if len(remaining) > 1 else remaining[0]
-        active_state, _, restarts = status.partition(" ")
+        active_state, _separator, restarts = status.partition(" ")
         if active_state == "unknown":
             return {"failed": True, "msg": "no such unit"}
         if not is_query and active_state != "reloading":  # Ansible would send a start

@@ -390,7 +390,7 @@ def test_what_an_agent_is_told_before_it_approves(scene: story.Scene) -> None:
     (row,) = preview["results"]
     assert row["usages"] == ["key_agreement"]
     assert row["places"] == [{"host": "mail1", "place": str(host.folder / "mail.key")}]
-    _, play = yaml.safe_load((Path(__file__).parents[5] / "playbooks" / "approve.yml").read_text())
+    _first_play, play = yaml.safe_load((Path(__file__).parents[5] / "playbooks" / "approve.yml").read_text())
     (prompt,) = [task["ansible.builtin.pause"]["prompt"] for task in play["tasks"] if "ansible.builtin.pause" in task]
     shown = jinja2.Environment(undefined=jinja2.StrictUndefined, trim_blocks=True).from_string(prompt)
     text = shown.render(__keyops_preview=preview)

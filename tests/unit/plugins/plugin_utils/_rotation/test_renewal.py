@@ -376,17 +376,17 @@ def test_a_run_that_is_overtaken_between_any_two_calls_raises_no_alarm(site):
     site.replace(item)
     call_count = len(site.host.calls)
 
+    def overtake(number, order, results, _step, relay):
+        if len(site.host.calls) == number:
+            results.append(other.rotate(item, **order))
+        return relay
+
     for number in range(2, call_count + 1):
         order = {"key_ids": [read_id(item)]}
         results = []
 
-        def overtake(_step, relay, number=number, order=order, results=results):
-            if len(site.host.calls) == number:
-                results.append(other.rotate(item, **order))
-            return relay
-
         site.host.calls.clear()
-        site.host.on_relay = overtake
+        site.host.on_relay = partial(overtake, number, order, results)
         issued = site.count_issued()
         results.append(site.rotate(item, **order))
         site.host.on_relay = None

@@ -170,9 +170,10 @@ def test_a_handover_in_the_escrow_group_outdates_the_deposit(firm, has_index):
 
 @pytest.mark.parametrize("prefix", ["sealed", "shares", "records"])
 def test_a_damaged_archive_is_not_recoverable(firm, prefix):
-    with contextlib.closing(sqlite3.connect(firm.path)) as connection, connection:
+    with contextlib.closing(sqlite3.connect(firm.path)) as connection:
         connection.execute("DROP TRIGGER object_keep")
         connection.execute("UPDATE object SET content = zeroblob(9) WHERE path LIKE ?", (f"{prefix}/%",))
+        connection.commit()
     assert read_row(firm)["obstacle"] == "damaged" and not firm.recover(firm.path, "mail1", firm.list_present())
     assert "NOT RECOVERABLE" in "".join(firm.read_status(find=firm.key_ids["mail1"])["lines"])
     assert {"KL028", "KL019"} & {row[0] for row in list_findings(firm)}

@@ -315,7 +315,7 @@ def test_noise_is_no_mail(me: Person, other: Person) -> None:
     """One wrong key in 256 passes the padding of CBC; what comes out then is not taken for a mail."""
 
     class Guessing(Decryptor):
-        def try_decrypt_content_key(self, encrypted: object, size: int) -> tuple[bytes, bool]:
+        def try_decrypt_content_key(self, encrypted_key: object, size: int) -> tuple[bytes, bool]:
             return next(keys), True
 
     guesses = iter(range(100_000))
