@@ -201,6 +201,36 @@ def test_only_the_thin_layers_see_ansible() -> None:
     assert not [path for path in seen if not str(path.relative_to(PLUGINS)).startswith(ANSIBLE_MAY)]
 
 
+def list_run_time_imports(node: ast.AST) -> list[str]:
+    """Return the full names of what a file imports, in functions too, but not only for the type checker."""
+    if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING":
+        return []
+    if isinstance(node, ast.Import):
+        return [alias.name for alias in node.names]
+    if isinstance(node, ast.ImportFrom):
+        return [str(node.module), *(f"{node.module}.{alias.name}" for alias in node.names)]
+    return [name for child in ast.iter_child_nodes(node) for name in list_run_time_imports(child)]
+
+
+def test_the_agents_command_needs_no_ansible() -> None:
+    agent = PLUGINS.parent / "agent/keyops_agent"
+    modules = set(re.findall(r'Question\("(\w+)"', (agent / "questions.py").read_text()))
+    assert len(modules) > 5
+    waiting = list(agent.glob("*.py"))
+    waiting += [
+        PLUGINS / side / "_tasks" / f"{name}.py" for side in ("plugin_utils", "module_utils") for name in modules
+    ]
+    importers = dict.fromkeys(waiting, "keyops-agent")
+    while waiting:
+        path = waiting.pop()
+        for name in list_run_time_imports(ast.parse(path.read_text())):
+            assert name.split(".")[0] != "ansible", f"{importers[path]} -> {path.name} imports {name}"
+            file = PLUGINS / (name.removeprefix(PREFIX).replace(".", "/") + ".py")
+            if name.startswith(PREFIX) and file.exists() and file not in importers:
+                importers[file] = f"{importers[path]} -> {path.name}"
+                waiting.append(file)
+
+
 def test_every_layer_is_named_here() -> None:
     layers = {
         path.name.removesuffix(".py")

@@ -60,6 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     controller_paths,
     fact_names,
     host_remedies,
+    hsm_keys,
     id_file,
     run_logins,
     shared_hsms,
@@ -183,7 +184,7 @@ class LifecycleAction(ModuleRunner):
     #: The names of the shared HSMs whose locks the task holds.
     _shared_hsms: frozenset[str] = frozenset()
     #: The host's keys on those HSMs.
-    _shared_keys: frozenset[shared_hsms.SharedKey] = frozenset()
+    _shared_keys: frozenset[hsm_keys.SharedKey] = frozenset()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 

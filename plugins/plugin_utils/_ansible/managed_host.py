@@ -13,7 +13,7 @@ from typing import Any, Generic, TypeVar
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 
 ItemT = TypeVar("ItemT")

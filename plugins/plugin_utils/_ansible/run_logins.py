@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.logins 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import SharedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 
 _MAX_VERDICTS = 1000
 

@@ -10,9 +10,8 @@ when the task's process ends. It does not reach other controllers, or other user
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import Any
 
 from ansible import constants as C
@@ -24,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey, read_item
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 
@@ -31,28 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known
 _TIMEOUT = 3600.0
 #: A location is an option, an element of a list, or a member of such an element.
 _MAX_DEPTH = 3
-
-
-@dataclass(frozen=True)
-class SharedKey:
-    """A key on a shared HSM. It is equal for all hosts that declare the key as shared with each other."""
-
-    hsm: str
-    identity: str
-
-
-#: Returns the shared keys that a host of the inventory declares as present.
-ReadSharedKeys = Callable[[str], Collection[SharedKey]]
-
-
-def read_item(item: object) -> SharedKey | None:
-    """Return the shared key that an item of ``keyops_keys`` or of a module declares, or None."""
-    if not isinstance(item, Mapping) or not item.get("shared_hsm"):
-        return None
-    location = KeyLocation.parse(str(item.get("key")))
-    if not location.capabilities.can_be_shared_by_hosts:
-        return None
-    return SharedKey(str(item["shared_hsm"]), location.identity)
 
 
 class DeclaredSharing:

@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
@@ -64,7 +64,7 @@ class Conflict:
 
 def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:
     """Return the conflict that arises if the host finds this key, or none, for an item. None means that it may."""
-    shared_key = shared_hsms.read_item(item)
+    shared_key = hsm_keys.read_item(item)
     vault = asker.vault
     if vault is None or shared_key is None or (found_id and bans.find(vault, [found_id])):
         return None
@@ -98,7 +98,7 @@ def _iterate_binding_keys(asker: ManagedHost, vault: Vault, host: str, shared_ke
 
 def join(asker: ManagedHost, item: Mapping[str, Any]) -> None:
     """List the host for an item's key, if that is shared. The host's own journal must already have the key."""
-    shared_key = shared_hsms.read_item(item)
+    shared_key = hsm_keys.read_item(item)
     if shared_key is None or asker.vault is None or isinstance(asker.vault, EmptyVault):
         return
     entry = {asker.name: {"shares": True}}

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
@@ -29,7 +29,7 @@ def find_shared_tokens(keys: Iterable[ObservedKey]) -> SharedTokens:
     """Return the tokens on which a host has an item with ``shared_hsm``."""
     tokens = {}
     for key in keys:
-        shared_key = shared_hsms.read_item(key.declared)
+        shared_key = hsm_keys.read_item(key.declared)
         if shared_key:
             tokens[key.host, KeyLocation.parse(key.path).store_identity] = shared_key.hsm
     return tokens

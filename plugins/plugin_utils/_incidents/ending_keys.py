@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import SharedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, shared_hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes

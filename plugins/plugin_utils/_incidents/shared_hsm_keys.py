@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import ReadSharedKeys, SharedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes

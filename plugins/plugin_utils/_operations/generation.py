@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostReply,
     add_warnings,
@@ -373,7 +373,7 @@ def _find_declared_sharers(job: Generation, keys: Mapping[str, str]) -> dict[str
     host = job.host
     obstacles = {}
     for item in job.items:
-        shared_key = shared_hsms.read_item(item)
+        shared_key = hsm_keys.read_item(item)
         key_id = keys.get(item["key"])
         if host.vault is None or shared_key is None or key_id is None or bans.find(host.vault, [key_id]):
             continue

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
@@ -54,7 +54,7 @@ def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None
     if progress.is_first:
         for location in state.list_open(state.planned):
             key = state.planned[location]
-            if key.row["key_id"] and shared_hsms.read_item(key.inspected.item):
+            if key.row["key_id"] and hsm_keys.read_item(key.inspected.item):
                 progress.shared[location] = ""
         if not peers.exist or state.params["previous"] is None:  # no other host can get ready
             progress.shared_pass = SWITCHING_PASS

@@ -17,25 +17,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import Obstacle, format_hosts
 
 
-def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared_hsms.ReadSharedKeys) -> list[str]:
+def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: hsm_keys.ReadSharedKeys) -> list[str]:
     """Return those of the hosts that declare the item's key with the same ``shared_hsm``."""
-    shared_key = shared_hsms.read_item(item)
+    shared_key = hsm_keys.read_item(item)
     if shared_key is None:
         return []
     return sorted(host for host in hosts if shared_key in read_shared_keys(host))
 
 
-def describe_other_names(item: KeyItem, hosts: Iterable[str], read_shared_keys: shared_hsms.ReadSharedKeys) -> str:
+def describe_other_names(item: KeyItem, hosts: Iterable[str], read_shared_keys: hsm_keys.ReadSharedKeys) -> str:
     """Return a parenthesis with the values of ``shared_hsm`` if these hosts give the item's key others; else ""."""
     identity = KeyLocation.parse(item["key"]).identity
     hosts_by_name: dict[str, list[str]] = {}
     for host in hosts:
         for key in read_shared_keys(host):
-            if isinstance(key, shared_hsms.SharedKey) and key.identity == identity:
+            if isinstance(key, hsm_keys.SharedKey) and key.identity == identity:
                 hosts_by_name.setdefault(key.hsm, []).append(host)
     if not hosts_by_name:
         return ""

@@ -14,11 +14,11 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 
 OPS = SimpleNamespace(label="ops", serial="1")
 CARD = SimpleNamespace(label="card", serial="2")
-SHARED = [shared_hsms.read_item({"key": "pkcs11:token=ops;object=tls?module-path=/p.so", "shared_hsm": "cluster"})]
+SHARED = [hsm_keys.read_item({"key": "pkcs11:token=ops;object=tls?module-path=/p.so", "shared_hsm": "cluster"})]
 
 
 @pytest.fixture(name="memory", autouse=True)

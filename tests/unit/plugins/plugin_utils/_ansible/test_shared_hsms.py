@@ -13,7 +13,7 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import shared_hsms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, shared_hsms
 
 WWW = "pkcs11:token=ops;object=www?module-path=/lib/hsm.so"
 DECLARED = [{"key": WWW, "shared_hsm": "cluster"}, {"key": "/etc/a.key", "shared_hsm": "file"}, {"key": WWW + "2"}]
@@ -35,9 +35,9 @@ def test_task_with_a_token_uses_the_hsms_that_it_or_its_host_declares(declared, 
 
 
 def test_library_and_spelling_do_not_distinguish_shared_keys():
-    key = shared_hsms.read_item(DECLARED[0])
-    assert key == shared_hsms.read_item({"key": "pkcs11:object=www;token=ops?module-path=/b", "shared_hsm": "cluster"})
-    assert key != shared_hsms.read_item({"key": WWW, "shared_hsm": "other"})
+    key = hsm_keys.read_item(DECLARED[0])
+    assert key == hsm_keys.read_item({"key": "pkcs11:object=www;token=ops?module-path=/b", "shared_hsm": "cluster"})
+    assert key != hsm_keys.read_item({"key": WWW, "shared_hsm": "other"})
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
