@@ -10,9 +10,11 @@ import datetime
 import re
 from collections.abc import Iterator
 
+from cryptography import x509
+
 from simulation import locations, pki
 from simulation.checks.transition import Transition, require
-from simulation.ledger import Copy
+from simulation.ledger import Copy, Key
 
 _PROMISE = "policy: violation"
 #: A policy never stands between a quorum and its data.
@@ -59,16 +61,26 @@ def check_new_keys(step: Transition) -> Iterator[str]:
             yield "policy: a new key obeys encrypted_file"
 
 
+def _list_certified_items(step: Transition) -> Iterator[tuple[Key, x509.Certificate, dict]]:
+    """Yield each new certificate with its key and each item that has received it, or all if it is not installed yet."""
+    copies = list(_list_declared_copies(step))
+    for key, certificate in step.list_new_certificates():
+        items = [item for copy, item in copies if copy.key is key]
+        receivers = [item for item in items if _has_certificate(step, item, certificate)]
+        for item in receivers or items:
+            yield key, certificate, item
+
+
+def _has_certificate(step: Transition, item: dict, certificate: x509.Certificate) -> bool:
+    return certificate.serial_number in step.ledger.list_serials(step.after, item.get("certificate", ""))
+
+
 def check_new_certificates(step: Transition) -> Iterator[str]:
     """Require that no new certificate is valid for too long, and that a CA against the rules issues no first one."""
     if not _is_governed(step):
         return
     policy = step.world.policy
-    items = {copy.key: item for copy, item in _list_declared_copies(step)}
-    for key, certificate in step.list_new_certificates():
-        item = items.get(key)
-        if item is None:
-            continue
+    for key, certificate, item in _list_certified_items(step):
         maximum = policy.find_enforced(item["usage"], "certificate_max_validity")
         if maximum:
             validity = certificate.not_valid_after_utc - certificate.not_valid_before_utc
