@@ -210,7 +210,10 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     lost: Annotated[
-        str, Option("`replace` generates a new key where an archived one is missing.", ["private_key"], "replacement")
+        str,
+        Option(
+            "`replace` generates a new key in place of one that is reported as lost.", ["private_key"], "replacement"
+        ),
     ]
     destroy_unarchived: Annotated[
         bool,
