@@ -27,3 +27,4 @@ bugfixes:
   - "retire_host - a token key for which no item has a PIN is kept and listed, and no longer fails the run."
   - "provision - check mode no longer fails on a token whose initialization was interrupted."
   - "recovery_request - accepts a destination that begins with ``PKCS11:`` in upper case."
+  - "restore_host - creates a new recovery request if the token of the open one has been replaced, or has another URI."

@@ -65,6 +65,8 @@ class InspectReply(TypedDict):
     #: The key ID that a receipt expects at each relayed key reference.
     receipted: dict[str, str]
     requests: list[PendingRequest]
+    #: Those of the requests whose token has been replaced, or is now declared with another URI.
+    unusable_request_ids: list[str]
 
 
 class InspectRow(TypedDict):

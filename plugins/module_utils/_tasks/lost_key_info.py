@@ -8,6 +8,8 @@ A damaged private key is reported as a problem, even if its public key is intact
 
 from __future__ import annotations
 
+import contextlib
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -16,7 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as inspection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_destination
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 
 
@@ -32,17 +38,49 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
     stored_requests, warnings = pending_requests.load_all(state_dir)
     now = times.now()
     unexpired: list[protocol.PendingRequest] = []
+    unusable_ids = []
     for pending in stored_requests:
         request = pending.request
-        if now < times.parse(request.expires):
-            unexpired.append(
-                {"request_id": pending.request_id, "key_ids": list(request.key_ids), "expires": request.expires}
-            )
+        if now >= times.parse(request.expires):
+            continue
+        unexpired.append(
+            {"request_id": pending.request_id, "key_ids": list(request.key_ids), "expires": request.expires}
+        )
+        if _is_for_former_token(request, task.params["keys"], rows, state_dir):
+            unusable_ids.append(pending.request_id)
 
     key_locations = task.read_relay(protocol.INSPECT)
     receipted = _receipts.read_expected_keys(state_dir, key_locations, [item["key"] for item in task.params["keys"]])
-    relay = protocol.InspectReply(requests=unexpired, receipted=receipted)
+    relay = protocol.InspectReply(requests=unexpired, unusable_request_ids=unusable_ids, receipted=receipted)
     return FlowResult(False, rows, relay=relay, warnings=warnings)
+
+
+def _is_for_former_token(
+    request: RecoveryRequest, items: list[protocol.KeyItem], rows: list[protocol.InspectRow], state_dir: str
+) -> bool:
+    """Return whether a request's token is now reached in another way, or was replaced while a key is still missing."""
+    items_by_location = {item["key"]: item for item in items}
+    missing = {row["key"] for row in rows if not row["exists"] and not row["problem"]}
+    waiting = []
+    for key_id in request.key_ids:
+        destination = request.get_destination(key_id)
+        if not KeyLocation.parse(destination).capabilities.wraps_keys:
+            continue
+        location = spellings.find_equivalent(destination, items_by_location)
+        if location is None and spellings.choose(destination, items_by_location):
+            return True
+        if location is not None and location in missing:
+            waiting.append({**items_by_location[location], "key_id": key_id})
+    if not waiting:
+        return False
+
+    with contextlib.ExitStack() as stack:
+        context = StoreContext(waiting, state_dir, read_only=True, stack=stack)
+        try:
+            token = open_destination(KeyLocation.of_item(waiting[0]).kind, context)
+        except KeyopsError:
+            return False  # the token may only be absent, which the recovery reports
+        return token is not None and not token.has_ephemeral_key(request.token_key)
 
 
 def _build_inspection_options(params: protocol.Options) -> inspection.Options:

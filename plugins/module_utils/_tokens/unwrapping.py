@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -187,9 +188,10 @@ def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) 
     for item in token_objects:
         if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_LABEL_PREFIX):
             return item
+    remedy = offer("create a new request", "request_again")
     raise StateError(
         "the token does not have the ephemeral key of this recovery request: recover into the token for which the "
-        "request was created, or create a new request"
+        f"request was created, or {remedy}"
     )
 
 

@@ -113,9 +113,9 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     # Only locations that the task names count: a key is never written to a location that only the vault reports.
     lost = [row for row in rows if row["state"] == "lost" and row["named"]]
-    plan = lost_key_requests.plan(
-        task.vault, _choose_owners(task, lost, items_by_location), rows, reply.relay["requests"]
-    )
+    unusable_ids = reply.relay["unusable_request_ids"]
+    usable = [request for request in reply.relay["requests"] if request["request_id"] not in unusable_ids]
+    plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), rows, usable)
     return {
         **reply.raw,
         "results": rows,

@@ -61,6 +61,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approve
     WrappedRecoveredKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
@@ -112,6 +113,8 @@ class TokenTargets(InstallingStore):
             OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used; the error names it.
         """
         items = cast("Sequence[KeyItem]", context.items)
+        for item in items:
+            _require_pin(item)
         tokens = open_target_tokens(context)
         self._tokens = tokens
         for token in tokens.all:
@@ -325,6 +328,17 @@ class TokenTargets(InstallingStore):
                 f"{target.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "
                 "overwritten; give another object="
             )
+
+
+def _require_pin(item: KeyItem) -> None:
+    """Raise OptionError if a destination has no PIN. It gets none from an item that names another library."""
+    if item["pin"] or uris.parse(item["key"]).pin_file is not None:
+        return
+    remedy = offer("If the key's URI has changed since the request, create a new request", "request_again")
+    raise OptionError(
+        f"pin: is missing for {item['key']}; give the user PIN in an item with this URI, or pin-source=file:/path in "
+        f"the URI. {remedy}"
+    )
 
 
 def open_target_tokens(context: StoreContext) -> OpenTokens:
