@@ -20,7 +20,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity docs
+full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
@@ -46,11 +46,11 @@ test: setup ## Lint, check types, and run the quick tests and one Molecule scena
 .PHONY: test-system
 test-system: components ## Run the slower tests and those with real components; as root, install system packages (35 to 47 minutes)
 	@$(run_stages) --jobs 3 $(system_stages)
-	@echo "Next, for whole matrices, random histories, sanity and the site: make test-all"
+	@echo "Next, for whole matrices, random histories, sanity, Galaxy's importer and the site: make test-all"
 
 .PHONY: test-all
 test-all: export KEYOPS_TEST_ALL := true
-test-all: components ## Run both, and whole matrices, random histories, sanity and the site; requires root (over an hour)
+test-all: components ## Run both, and whole matrices, random histories, sanity, Galaxy's importer and the site; requires root (over an hour)
 	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
 .PHONY: collection
@@ -182,7 +182,7 @@ components: machine
 	@$(MAKE) -j 2 environments fleet-tree
 
 .PHONY: lint
-lint: setup ## Run every static check; pylint, too, which finds little that ruff and mypy do not, and takes as long as the others
+lint: setup ## Run every static check, including ansible-lint and ansible-test sanity
 	@$(run) tests/tools/lint
 
 .PHONY: static
@@ -194,8 +194,14 @@ static-system: setup ## Check YAML, shell scripts, the workflows, the changelog,
 	@$(run) tests/tools/stage $@ tests/tools/lint yamllint shell workflows changelog tarball docs
 
 .PHONY: sanity
-sanity: setup ## Run ansible-test sanity, without pylint
+sanity: setup ## Run all of ansible-test sanity; it also compiles and imports the code for hosts on their oldest Python
 	@$(run) tests/tools/stage sanity tests/tools/lint sanity
+
+.PHONY: galaxy-importer
+galaxy-importer: ## Build the collection, and check it as Galaxy checks an upload
+	@tests/tools/venv $(build)/venv-importer importer
+	$(step) "galaxy-importer"
+	@KEYOPS_VENV=$(build)/venv-importer $(run) tests/tools/stage $@ tests/tools/galaxy-importer
 
 .PHONY: ansible-lint
 ansible-lint: setup ## Run ansible-lint

@@ -29,7 +29,7 @@ jobs:
           - molecule-ten-years molecule-local
           - simulate
           - sanity lint
-          - dist docs
+          - dist galaxy-importer docs
     uses: ./.github/workflows/make.yml
     with:
       arguments: ${{ matrix.targets }}

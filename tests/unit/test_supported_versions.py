@@ -68,6 +68,13 @@ def test_the_oldest_host_is_tested() -> None:
     assert f"host {TABLE['Python on hosts'][0]}\n" in (CHECKOUT / "Makefile").read_text()
 
 
+def test_sanity_checks_the_oldest_python_on_hosts() -> None:
+    oldest = TABLE["Python on hosts"][0]
+    configuration = yaml.safe_load((CHECKOUT / "tests/config.yml").read_text())
+    assert configuration["modules"]["python_requires"] == f">={oldest}"
+    assert f'/find-python" {oldest})' in (CHECKOUT / "tests/tools/sanity").read_text()
+
+
 def newest_environment(folder: Path) -> str:
     """The Python of the newest environment, as make would have it there."""
     command = ["make", "--dry-run", "--file", CHECKOUT / "Makefile", "newest-environment"]

@@ -88,7 +88,6 @@ MODULE_PACKAGES = {
     "libemail-address-perl": ("perl", "-MEmail::Address", "-e", ""),
     "perl": ("perl", "-MDigest::SHA", "-MJSON::PP", "-e", ""),
     "python3-cryptography": ("/usr/bin/python3", "-c", "import cryptography"),
-    "python3.11-venv": ("/usr/bin/python3.11", "-c", "import ensurepip"),
 }
 
 
