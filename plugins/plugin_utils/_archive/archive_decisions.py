@@ -263,7 +263,7 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
         refusal: ErrorRow = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
-        not_wrappable = _build_not_wrappable_refusal(row["key"], row["stays_inside"], archives, spec)
+        not_wrappable = _build_not_wrappable_refusal(desired, row["stays_inside"], archives, spec)
         return ArchiveDecision(desired.index, row, "refused", not_wrappable)
     if is_kem(desired.facts["algorithm"]):  # 6
         layer_refusal = layered_archives.find_refusal(spec.groups, spec.layered_ids)
@@ -347,13 +347,17 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
 
 
 def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> ArchiveDecision:
-    """Add advice to the refusal to archive a key, if the vault already has an archive of that key.
+    """Add the advice that depends on whether the vault already has an archive of a refused key.
 
-    If the key was refused because it signs, the returned decision also has ``is_alarm`` set, because a signing key must
-    never be recoverable.
+    If an archived key was refused because it signs, the returned decision also has ``is_alarm`` set, because a signing
+    key must never be recoverable.
     """
     refusal = decision.refusal
-    if refusal is None or not decision.row["key_id"] or not vault_facts.list_valid(decision.key_id):
+    if refusal is None or not decision.row["key_id"]:
+        return decision
+    if not vault_facts.list_valid(decision.key_id):
+        if refusal["class"] == _errors.NotWrappable.__name__:
+            return replace(decision, refusal=_build_unarchivable_refusal(decision, refusal["message"]))
         return decision
 
     # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
@@ -380,23 +384,37 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
     return decision
 
 
-def _build_not_wrappable_refusal(key: str, reason: str, archives: Sequence[Record], spec: ArchiveSpec) -> ErrorRow:
+def _build_unarchivable_refusal(decision: ArchiveDecision, reason: str) -> ErrorRow:
+    """Return the error for a key that its token does not wrap, and of which this vault has no archive."""
+    text = "set archive: false in its item of keyops_keys"
+    exclude = offer(text, "set_option", key=decision.row["key"], option="archive", value="false")
+    message = (
+        f"{reason}. To use this key without an archive in this vault, {exclude}. If another vault or a newer copy has "
+        "an archive of it, keep that: nothing else can recover the key"
+    )
+    return {"class": _errors.NotWrappable.__name__, "message": message}
+
+
+def _build_not_wrappable_refusal(
+    decision: ArchiveDecision, reason: str, archives: Sequence[Record], spec: ArchiveSpec
+) -> ErrorRow:
     """Return the error for a key that was archived before and must be again, but that its token no longer wraps.
 
     Args:
-        key: The key's location.
         reason: Why the token does not wrap the key.
         archives: The key's records in this vault, oldest first. Without any, it was archived in another vault.
     """
     if not archives:
-        return {"class": _errors.NotWrappable.__name__, "message": reason}
+        return _build_unarchivable_refusal(decision, reason)
 
     latest = archives[-1]
     text = (
         "remove it with state: absent, which is refused if this is its only usable copy, and recover it again with "
         f"extractable: true (key {latest.key_id[:16]})"
     )
-    recover = offer(text, "recover_extractable", key=key, key_id=latest.key_id) + "; or generate a new key."
+    recover = (
+        offer(text, "recover_extractable", key=decision.row["key"], key_id=latest.key_id) + "; or generate a new key."
+    )
     new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
     if new_groups:
         remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"

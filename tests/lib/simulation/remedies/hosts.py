@@ -76,12 +76,23 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     accepts_loss = option in ("destroy_unarchived", "old_keys")
     if accepts_loss and not _may_waive_archives(simulation, remedy["key"]):
         return
+    if option == "archive":
+        _accept_missing_archive(simulation, simulation.state.find_key(remedy["key"]))
     host, name = found
     for sharer in simulation.world.list_sharers(host, name):
         if option == "key":
             _adopt_uri(sharer, name, remedy["value"])
         else:
             sharer.items[name][option] = yaml.safe_load(remedy["value"])
+
+
+def _accept_missing_archive(simulation: Simulation, key: Key) -> None:
+    """Accept that a key is used without an archive. That is only justified if no token can release it."""
+    objects = [found for token in simulation.world.list_tokens() for found in token.read_objects()]
+    copies = [found for found in objects if found.private_key and found.key_id == key.key_id]
+    is_confined = bool(copies) and not any("extractable" in found.flags for found in copies)
+    require(is_confined, "7: harmful remedy", f"{key.name} could be archived")
+    key.is_loss_accepted = True
 
 
 def _adopt_uri(host: Host, name: str, uri: str) -> None:
