@@ -39,12 +39,12 @@ help:
 	@$(help_lines) | grep -v $(foreach target,$(first_targets),-e '^  make $(target)\s') | sort | expand -t 37
 
 .PHONY: test
-test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (6 to 9 minutes)
+test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (3 to 9 minutes)
 	@$(run_stages) --interval 15 $(quick_stages)
 	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
 
 .PHONY: test-system
-test-system: components ## Run the slower tests and those with real components; as root, install system packages (35 to 47 minutes)
+test-system: components ## Run the slower tests and those with real components; as root, install system packages (17 to 47 minutes)
 	@$(run_stages) --jobs 3 $(system_stages)
 	@echo "Next, for whole matrices, random histories, sanity, Galaxy's importer and the site: make test-all"
 
