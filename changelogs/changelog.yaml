@@ -210,8 +210,8 @@ releases:
         report replaces only an earlier report.
       - policy - with the profile ``cnsa-2.0``, an agent with an ML-KEM-768 key causes
         a warning and an audit finding (the new rule ``minimum_layer_algorithm``).
-        Have them enrol with ``--algorithm post_quantum ml-kem-1024`` in another
-        ``--dir``, and hand their shares over to these keys (``docs/reference/agents.md``).
+        Have them enrol with ``--algorithm post_quantum ml-kem-1024`` in another ``--dir``,
+        and hand their shares over to these keys (``docs/reference/agents.md``).
       - private_key, provision - a new key file named ``*.jks``, ``*.keystore`` or
         ``*.pkcs12`` is a PKCS#12 keystore instead of PEM.
       - rotate - a key that every user can read, or whose owner or group cannot be
@@ -244,10 +244,10 @@ releases:
         are no longer masked in the output.
       - approve, approve_decision, lift, reshare - the lists that an agent confirms
         are no longer cut short.
-      - audit - no longer calls ML-DSA and ML-KEM keys unreadable, or asks to archive
-        a recovery agent's own keys (KL010).
       - audit - a key that was removed on purpose is no longer reported as lost after
         its host was renamed. ``private_key_info`` marks its receipt as ``removed``.
+      - audit - no longer calls ML-DSA and ML-KEM keys unreadable, or asks to archive
+        a recovery agent's own keys (KL010).
       - audit - successors, predecessors, delivered keys and certificates that are
         kept on purpose cause no findings. A backup in the state directory no longer
         hides a missing certificate.
@@ -275,21 +275,19 @@ releases:
         lost key without an item, they say how to request it.
       - restore_host - requests the keys again if the vault lacks or refuses the open
         request.
-      - retire_host - refuses a host whose declared key is on a token that is absent
-        or lacks its PIN, instead of leaving that key behind.
       - retire_host - no longer revokes the certificates of delivered or imported
         keys, or of keys that another host may share, and no longer deletes a configuration
         file that embeds a key. It finishes all checks and records the retirement
         before it revokes or removes anything.
+      - retire_host - refuses a host whose declared key is on a token that is absent
+        or lacks its PIN, instead of leaving that key behind.
       - rotate - a key is due if its certificate is revoked or its chain expires,
         and a new certificate in a combined file no longer resets its age. A successor
         that is itself due does not count as a renewal. A recovered certificate is
         replaced when the issuer changes.
-      - rotate - after a switch on SoftHSM was killed, the next run leaves no copy of
-        the new key under the successor's label.
+      - rotate - after a switch on SoftHSM was killed, the next run leaves no copy
+        of the new key under the successor's label.
       - rotate - archives a replaced key with its own usage if its successor has another.
-      - rotate - the certificate of a removed successor no longer blocks the next
-        one if it has expired or was installed by hand.
       - rotate - keeps a TLS key's traditional format, DH parameters, symbolic links
         to certificates and CSRs, the permissions of a token key's certificate, and
         a valid chain that the CA omits. It removes an old certificate that a keystore
@@ -297,6 +295,8 @@ releases:
       - rotate - no longer splits a shared decryption key that is unarchived, known
         under a host's former name, or already replaced on the other host. A key that
         a concurrent run has rotated is not reported as lost.
+      - rotate - the certificate of a removed successor no longer blocks the next
+        one if it has expired or was installed by hand.
       - schedule - works on ansible-core 2.17 and 2.18 and with an ``ansible-playbook``
         outside a virtual environment, and causes no deprecation warning on 2.22.
       - signed_certificates - refuses a CSR with an empty subject and no critical
@@ -478,3 +478,206 @@ releases:
         name: vault
         namespace: null
     release_date: '2026-12-29'
+  1.2.0:
+    changes:
+      breaking_changes:
+      - audit - also audits the keys of the file and token CAs that the inventory
+        names. Expect new findings.
+      - audit - fails by default while a declared key has a revoked certificate (KL049).
+        Run ``rotate``.
+      - compromise - a departure is refused while it would revoke a server's certificate,
+        also if the item has no ``reload``, ``restart`` or ``verify``.
+      - compromise, audit - fail while a moved or cloned volume has the keyslot of
+        a banned disk key. Remove that slot.
+      - compromise, retire_host, private_key_info - a declared key in a directory
+        that cannot be entered is an error, and no longer counts as absent.
+      - deposit, decide, key_destruction - a migrated vault is refused, and so is
+        a deposit from a rolled-back one. Use the new vault, or accept the rollback.
+      - policy - ``agents`` and ``complete_handover`` refuse a change that takes a
+        recovery group below the policy's minimum.
+      - 'policy - ``retire_host`` refuses ``destroy_unarchived`` if the policy requires
+        archiving. Override the rule with ``archive: allowed`` for that run.'
+      - 'policy - a CA key that violates an enforced rule in ``usages.certificate_signing``
+        signs only renewals. Replace the key, or set ``enforce: false``.'
+      - provision - ``reinitialize`` no longer erases a token whose keys are declared
+        or in use. To erase it, run ``hsm_token`` without ``protected_keys``.
+      - 'provision, private_key - a ``certificate_signing`` key that is missing from
+        its token is reported as lost. Set ``lost: replace`` to generate another.'
+      - provision, rotate - no key is generated or replaced while its CSR options
+        are invalid, violate the policy or name another item's file. Correct the item.
+      - retire_host, private_key - a token key is neither removed nor regenerated
+        while another host is known to use it. Retire hosts that are gone.
+      - rotate - a token key that another host uses is kept unless banned. To rotate
+        it, set ``shared_hsm``, or ``split_shared`` if it decrypts.
+      - 'rotate, compromise - ``destroy_unarchived`` no longer removes an old key
+        that may have encrypted data. Set ``old_keys: expendable`` for that.'
+      - 'rotate, compromise - a replaced RSA key for SSH is kept, because age may
+        use it. Remove a stolen one yourself, or set ``old_keys: expendable``.'
+      - services - a unit that is reloading is notified once it has finished. After
+        60 seconds, the run fails and keeps the old key.
+      - services - without ``verify``, the run fails unless a restarted service is
+        still running after ``keyops_settling_time`` (10 seconds; 0 disables this).
+      bugfixes:
+      - acme issuer - a certificate is not ordered again when the CA briefly reports
+        its order as missing.
+      - age identities - a post-quantum or plugin identity at the top of a file stays
+        in use, and no older recipient is announced instead.
+      - age identities - a recovered identity that succeeded the file's first one
+        on another host is added at the top, so that hosts can share it again.
+      - agents - a key that another recovery group can still recover is not written
+        off. Recover it and archive it again.
+      - agents - no longer fails in every run because of a disk key that was replaced,
+        or whose host is retired.
+      - audit - a TLS or CA key on a token is no longer reported as having two usages
+        (KL007).
+      - audit, compromise, retire_host - find a token key's successor and predecessors
+        without ``keyops_audit_tokens``, and a stolen key under any label.
+      - audit, lost_key_info - no longer report a key as lost if its token is not
+        attached, or if it is a successor or predecessor on its token.
+      - check_vault, retire_host - a ``when`` on their ``import_playbook`` may use
+        variables that ``localhost`` lacks.
+      - compromise - tells hosts outside ``--limit`` from unreachable ones, and shortens
+        long lists of hosts on the screen; the report names all.
+      - deposit - a deposit that is newer than the vault is kept under another name.
+        Check mode no longer removes another run's unfinished file.
+      - disk keys - a credential is evaluated only to add or remove a keyslot, so
+        an undefined one no longer stops the host's other keys.
+      - disk keys - a keyslot is removed only if the vault is current and today's
+        agents can recover the new disk key.
+      - disk keys - a suggested ``cryptsetup`` command compares the UUID first, so
+        it cannot change another volume at the same device.
+      - disk keys - an absent or reformatted volume causes a warning until you retire
+        it by UUID.
+      - disk keys - damage anywhere in either copy of a LUKS2 header is reported,
+        and check mode no longer repairs it.
+      - disk keys - disks that take turns at one device all stay protected. Run ``provision``
+        with each one attached that ``status`` lists as withdrawn.
+      - disk keys, key_archive - an agent's new certificate for the same key no longer
+        forces a new disk key, or fails a key that its token cannot wrap again.
+      - migrate - a vault that is known to be rolled back still counts as such at
+        its new address.
+      - modules - calls to a local host are no longer slow if ``PYTHONUNBUFFERED``
+        is set on the controller, as in many container images.
+      - playbooks - a ``--limit`` that leaves no work for a playbook for many hosts
+        warns instead of failing.
+      - playbooks - many errors and findings have a corrected remedy, and cite a policy's
+        rule in the section where it was written.
+      - provision - check mode no longer fails on a token whose initialization was
+        interrupted.
+      - provision, archive, rotate - the keys of a person who has left stay theirs
+        when their items get another owner; their successors are discarded.
+      - provision, rotate - declaring a copy of an archived key no longer lets a later
+        run generate a new key in place of the lost original.
+      - recovery_request - accepts a destination that begins with ``PKCS11:`` in upper
+        case.
+      - restore_host - creates a new recovery request if the token of the open one
+        has been replaced, or has another URI.
+      - restore_host - no longer fails on the open request of an interrupted recovery
+        whose key has been rotated.
+      - retire_host - a token key for which no item has a PIN is kept and listed,
+        and no longer fails the run.
+      - retire_host, rotate, compromise - hosts that use another vault no longer stop
+        the run.
+      - rotate - all keys are checked before the first is changed, also token keys
+        and age identities. A successor that is a copy of the key in use is reported.
+      - rotate - an old signing key on a token is destroyed only if the new key works,
+        and an interrupted switch is completed.
+      - rotate - renews the certificate of a key whose URI has ``id=``.
+      - rotate - tries a certificate again that ``provision`` rolled back, and knows
+        the revocations of every task that was given the vault.
+      - status, audit - no longer report a recovered key as not seen. ``status`` tells
+        a key that only lacks its certificate from a lost one.
+      - tokens - a certificate on a token is kept current, and is removed with its
+        key.
+      - tokens - a key keeps ``unwrap`` when it is rotated or recovered, and its CSR
+        when it moves from a file into a token.
+      - tokens - a rejected PIN is tried once for each host and run. A token that
+        rejects it, is absent or has a broken library blocks no other key.
+      - tokens - another spelling, library, PIN source or serial number in a URI no
+        longer hides a lost key, old keys or an unfinished rotation.
+      - vault option - a host can archive different keys in different vaults without
+        ``WrongVault``.
+      minor_changes:
+      - audit, status - the audit's page starts with a verdict and the findings. Both
+        omit lines with nothing to report.
+      - authority issuer - certifies a decryption key in an HSM that has no matching
+        CSR, after a challenge.
+      - compromise, audit - list the remaining keys of a person who has left (KL048).
+        ``provision`` and ``archive`` warn when a key passes to another person.
+      - compromise, retire_host - the report gives the path of each CRL to publish.
+      - data_recovery - decrypts messages to ML-KEM keys that use KDF3, as Bouncy
+        Castle's do by default.
+      - documentation - a page lists the options of ``keyops_keys``, and guides cover
+        TLS, CAs, HSMs, policies, scheduling, upgrades and other tools.
+      - documentation - the short description of a plugin that only roles and playbooks
+        need starts with "Internal:". These plugins keep working.
+      - key_certificate - warns of a new certificate that has a host name only in
+        its common name, and no extended key usage.
+      - key_recovery - the option ``unwrap`` lets a recovered key unwrap keys into
+        its token.
+      - keyops_issuer - the new issuer ``self_signed`` gives a service a certificate
+        without a CA, or creates a root.
+      - keyops_keys - ``certificate_on_token`` stores a key's certificate on its token,
+        as Java requires.
+      - keyops_keys - ``purpose`` and ``names`` give a key's usage and CSR. ``request.path``
+        is optional, and missing directories are created.
+      - keyops_keys - ``verify.starttls`` checks the certificate of an SMTP, IMAP
+        or PostgreSQL server.
+      - keyops_keys - names may use Ansible's facts, which ``provision`` and ``rotate``
+        gather for such hosts.
+      - keyops_keys - one error names the mistakes of several items, with hints for
+        common ones such as the option names of community.crypto.
+      - keyops_keys - with ``shared_hsm``, several hosts get one key on one HSM, and
+        replace it together.
+      - playbooks - ``keyops_vault_of`` selects a host's vault for a playbook on the
+        controller, if the inventory has several.
+      - playbooks - are faster in large inventories, and with a file CA on the controller.
+      - playbooks - the closing summary gives each failure's cause and remedy, and
+        names the services that were not notified.
+      - 'provision - one run creates a root, its intermediates (``purpose: ca``) and
+        the fleet''s certificates.'
+      - provision - warns when it generates a missing unarchived token key again,
+        or creates a token in place of one that had keys.
+      - provision, rotate - warn of a self-signed placeholder that stays in service
+        although a CA is configured, and replace it if the key has a ``purpose``.
+      - recover - ``keyops_request_id`` is optional if the host has one open recovery
+        request.
+      - recover, restore_host - a restored certificate gets its chain if the host's
+        issuer or its other certificate files have it.
+      - recovery_request - warns if a key could not be rotated or archived again after
+        a recovery into a token without ``extractable``.
+      - request, recover - warn of a destination that violates the policy.
+      - request, recover, restore_host, recover_data, drill - write the letters and
+        read the replies, so a recovery needs no run of ``agents``.
+      - 'rotate - ``old_keys: keep`` in an item keeps its replaced keys on the host,
+        such as an Ed25519 SSH key that age uses.'
+      - rotate - with ``reuse_key`` and no issuer, a certificate that you save as
+        ``NAME.pem.next`` is validated and installed.
+      - schemas - editors can complete and check the inventory's variables and policies
+        with the JSON Schemas in ``schemas/``.
+      - status, audit - show a rollback (``rolled_back``, KL050) and a revoked certificate
+        of a declared key (KL049) until it is resolved.
+      release_summary: Keys on HSMs now follow the same rules as key files, and several
+        hosts can share one. A service's certificate or a CA needs only a few lines
+        of inventory, the policy covers CAs and recovery groups, and large inventories
+        are faster. To upgrade from 1.1.0, run ``vault`` (for a vault server) and
+        then ``provision``; see ``docs/how-to/upgrade.md``.
+      security_fixes:
+      - disk keys - re-encrypt a volume with ``cryptsetup reencrypt --key-slot N``.
+        Without that option, an exposed disk key gets a slot for the new volume key.
+      - lost_key_info - the host loads only the PKCS#11 libraries that the task names,
+        and not those in the vault's notes.
+    fragments:
+    - 1.2.0.yml
+    - certificates.yml
+    - disks.yml
+    - playbooks.yml
+    - policy-and-incidents.yml
+    - recovery.yml
+    - tokens.yml
+    plugins:
+      lookup:
+      - description: Read keyops\_keys in a play without facts
+        name: declared_keys
+        namespace: null
+    release_date: '2026-12-31'
