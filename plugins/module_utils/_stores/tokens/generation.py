@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.st
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     OptionError,
+    TokenAmbiguous,
     TokenError,
     UnsafeTokenRefused,
 )
@@ -218,6 +219,12 @@ class TokenStorage(GeneratingStore):
                 if spec.state == "absent":
                     return None  # the key with this label has another ID than the key to remove
                 raise
+            except TokenAmbiguous as error:
+                if spec.state != "absent":
+                    raise
+                text = "set state: present until the rotation is finished"
+                remedy = offer(text, "set_option", key=spec.key, option="state", value="present")
+                raise TokenAmbiguous(f"{error}. The playbook rotate skips absent keys, so {remedy}") from error
             if pair is None:
                 return None
             token_key_match.require_match(pair.private)

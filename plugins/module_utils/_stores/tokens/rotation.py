@@ -97,7 +97,7 @@ class TokenRotation(RotatingStore):
             if not TOKEN.can_rename(item["key"]):
                 pair = token.find_key(uri.parse_key(item["key"]))
                 return _describe(item, pair.private) if pair else None, None
-            current = _find_current_key(token, label, pending)
+            current = _find_current_key(token, item, pending)
             successors = token.list_private_keys(build_successor_name(label))
             return _describe(item, current) if current else None, _describe(item, successors[0]) if successors else None
 
@@ -293,20 +293,28 @@ def _read_item(item: Mapping[str, Any]) -> RequestedKey:
         return RequestedKey(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
 
 
-def _find_current_key(token: OpenToken, label: str, pending: PendingSwitch | None) -> TokenObject | None:
-    """Return the token's private key with this label, or None. Raise KeyExists if it is unclear which key is meant.
+def _find_current_key(token: OpenToken, item: KeyItem, pending: PendingSwitch | None) -> TokenObject | None:
+    """Return the token's private key with the item's label, or None. Raise KeyExists if several keys could be meant.
 
     An interrupted rotation (``pending``) can leave the old and the new key with this label; the new one is returned.
     """
+    label = TOKEN.get_name(item["key"])
     keys = token.list_private_keys(label)
     if pending is not None and len(keys) > 1:  # a run was killed while the old and the new key had the label
         new_keys = [key for key in keys if key.key_id == pending.key_id]
         if new_keys:
             keys = new_keys
     if len(keys) > 1:
+        remedy = "give the one that is not in use another label"
+        if item.get("shared_hsm"):
+            finish = offer("run the playbook rotate for that host", "run", playbook="rotate")
+            remedy = (
+                f"if a rotation was interrupted on another host, {finish}, with state: present in its item. "
+                f"Otherwise {remedy}"
+            )
         raise KeyExists(
-            f"{len(keys)} keys on the token have the label {label!r}; give the one that is not in use another label. "
-            "Destroy it only if it is archived or only signs: it may be the only copy"
+            f"{len(keys)} keys on the token have the label {label!r}; {remedy}. Destroy it only if it is archived or "
+            "only signs: it may be the only copy"
         )
     return keys[0] if keys else None
 
