@@ -663,6 +663,8 @@ releases:
         are faster. To upgrade from 1.1.0, run ``vault`` (for a vault server) and
         then ``provision``; see ``docs/how-to/upgrade.md``.
       security_fixes:
+      - agents - a successor no longer gets the shares of two departing agents if
+        the inventory changes during their handovers.
       - disk keys - re-encrypt a volume with ``cryptsetup reencrypt --key-slot N``.
         Without that option, an exposed disk key gets a slot for the new volume key.
       - lost_key_info - the host loads only the PKCS#11 libraries that the task names,

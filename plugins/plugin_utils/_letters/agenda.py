@@ -12,11 +12,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import product
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PostQuantumLayerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import (
+    find_successor,
+    get_group_id,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -196,6 +200,8 @@ class _AgendaBuilder:
         unused_ids = self._find_unused_disk_keys()
         differences = change_plan.find_outdated_groups(self._groups, changeable, unused_ids)
         self._mark_kem_groups(differences)
+        for difference in differences:
+            self._mark_sent_shares(difference)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
@@ -289,6 +295,17 @@ class _AgendaBuilder:
         kem_groups = find_kem_groups(key.revisions for key in keys)
         for difference in differences:
             difference.needs_layer = get_group_id(difference.group) in kem_groups
+
+    def _mark_sent_shares(self, difference: change_plan.OutdatedGroup) -> None:
+        """Note whose shares each new agent has been sent. The inventory may have changed since."""
+        group = difference.group
+        old_ids = {agent.agent_id for agent in group.agents}
+        new_ids = {agent.agent_id for agent in difference.desired.group.agents} - old_ids
+        statements = current_revisions.read_succession_statements(self._vault, product(new_ids, old_ids))
+        for new_id, departing, signer in product(new_ids, group.agents, group.agents):
+            envelopes = statements.get((new_id, signer.agent_id), ())
+            if any(find_successor(envelope, group, departing, signer, statements) for envelope in envelopes):
+                difference.sent_shares.setdefault(new_id, set()).add(departing)
 
     def _describe_keys_with_only_old_shares(self) -> list[str]:
         """Return a list with one message if only superseded revisions of some keys can reach a quorum, else none.

@@ -106,6 +106,7 @@ class OutdatedGroup:
         group_refs: The key ID, revision number and group name of each occurrence of the group.
         is_archived_again: Whether each of these keys also has a revision with the desired group.
         needs_layer: Whether the group holds shares of an ML-KEM key.
+        sent_shares: By the ID of a new agent, the old agents whose shares have already been sent to that agent.
     """
 
     desired: DesiredGroup
@@ -113,6 +114,7 @@ class OutdatedGroup:
     group_refs: set[GroupRef] = field(default_factory=set)
     is_archived_again: bool = True
     needs_layer: bool = False
+    sent_shares: dict[str, set[RecordedAgent]] = field(default_factory=dict)
 
     def lacks_layer(self, agent: RecordedAgent | RecoveryAgent) -> bool:
         """Return whether an agent would first need a post-quantum key to be the recipient or the prover."""
@@ -355,8 +357,9 @@ def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
 def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryAgent]:
     """Map each agent who leaves a recovery group to their replacement; empty unless agents are replaced one for one.
 
-    The replacement is the one named in the option ``successors``, otherwise a new agent of the same name, and otherwise
-    the next new agent in name order.
+    The replacement is the one named in the option ``successors``, otherwise a new agent of the same name, otherwise
+    the one who has already been sent the share, and otherwise the next new agent in name order. The result is also
+    empty if a replacement has been sent another agent's share, because two shares may be a quorum.
 
     Raises:
         RecoveryGroupError: An agent named in ``successors`` would have two secret shares.
@@ -390,9 +393,18 @@ def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryA
         if name in joining:
             pairing[agent] = joining.pop(name)
 
+    for agent, name in product(leaving, sorted(joining)):
+        is_open = agent not in pairing and name in joining
+        if is_open and agent in difference.sent_shares.get(joining[name].agent_id, ()):
+            pairing[agent] = joining.pop(name)
+
     unpaired = [agent for agent in leaving if agent not in pairing]
     for agent, name in zip(unpaired, sorted(joining)):
         pairing[agent] = joining[name]
+
+    for agent, successor in pairing.items():
+        if difference.sent_shares.get(successor.agent_id, set()) - {agent}:
+            return {}
     return pairing
 
 

@@ -163,12 +163,15 @@ def _replace_agent(
     """
     objects: dict[str, bytes] = {}
 
-    def choose_holder(group: RecordedGroup, agent: RecordedAgent) -> RecordedAgent:
+    def choose_holder(group: RecordedGroup, agent: RecordedAgent, holder_ids: Collection[str]) -> RecordedAgent:
         """Return the successor who has accepted this recovery agent's secret share, or else the agent unchanged.
 
-        The successor's encrypted share is added to the objects that will be stored in the vault.
+        The successor's encrypted share is added to the objects that will be stored in the vault. Nobody in
+        ``holder_ids`` is chosen, because a record that lists an agent twice is invalid.
         """
         for takeover in takeovers.get(agent.agent_id, ()):
+            if takeover.successor.agent_id in holder_ids:
+                continue
             share = _find_share(takeover, sources, group.name, agent)
             if share is not None:
                 successor = takeover.successor
@@ -179,8 +182,9 @@ def _replace_agent(
 
     groups = []
     for group in revision.groups:
-        agents = []
+        agents: list[RecordedAgent] = []
         for agent in group.agents:
-            agents.append(choose_holder(group, agent))
+            holder_ids = {holder.agent_id for holder in (*group.agents, *agents)}
+            agents.append(choose_holder(group, agent, holder_ids))
         groups.append(replace(group, agents=tuple(agents)))
     return tuple(groups), objects
