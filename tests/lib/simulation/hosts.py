@@ -126,7 +126,7 @@ class Host:
     def write_uris(self) -> None:
         """Write the inventory's URIs and PINs in the host's present spelling."""
         for name, item in self.items.items():
-            if name in TOKEN_KEYS:
+            if name.partition(".")[0] in TOKEN_KEYS:
                 self._write_uri(name, item)
         if "keyops_tokens" in self.variables:
             self.declare_token()
@@ -265,6 +265,11 @@ class Host:
             service, action = _ALL_SERVICES[name]
             item[action] = [service]
         self.items[name] = item
+
+    def declare_old_token_key(self, label: str) -> None:
+        """Give a predecessor of the token's decryption key an item, which has its label as its name."""
+        self.items[label] = {"usage": self.items[TOKEN_DECRYPTION_KEY]["usage"]}
+        self._write_uri(label, self.items[label])
 
     def has_signing_key_beside(self, path: str) -> bool:
         """Return whether a signing key is declared in the directory of a file."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from simulation import drill, locations, pki, services
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
-from simulation.remedies import hosts
+from simulation.remedies import hosts, incidents
 from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Manner, Simulation
 from simulation.steps import agents, retention
@@ -96,6 +96,20 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     for copy in simulation.state.copies:
         if copy.path == remedy.get("key") and copy.host.is_out_of_service and not copy.shows_signing:
             _declare(simulation, copy)  # its host is being retired
+    if "host" in remedy and locations.is_on_token(remedy["key"]):
+        _declare_old_token_key(simulation, remedy["host"], remedy["key"])
+
+
+def _declare_old_token_key(simulation: Simulation, host_name: str, uri: str) -> None:
+    """Give a predecessor on a token an item of its own, if the item of the key in use has not helped."""
+    host = simulation.world.find_host(host_name)
+    label = locations.read_label(uri)
+    is_predecessor = "." in label and not label.endswith(".next")
+    if not is_predecessor or not incidents.has_seen(simulation, f"{uri} on {host_name} has no item"):
+        return
+    key = simulation.state.find_key(uri)
+    if key and not simulation.state.vault.is_archived(key.key_id):
+        host.declare_old_token_key(label)
 
 
 @action
