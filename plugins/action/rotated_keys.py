@@ -139,7 +139,7 @@ class ActionModule(LifecycleAction):
 
     def _list_keys(self, host: str) -> Iterator[str]:
         """Yield the reference of each key, and the device of each disk, that a host declares."""
-        _name, variables, _own = next(iterate_host_variables([host], self._variables))
+        [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
         for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
             if isinstance(item, Mapping) and "key" in item:
                 yield str(item["key"])

@@ -30,6 +30,10 @@ options:
     description: Internal. Set by the collection's action plugin only, which refuses it in a task.
     type: bool
     version_added: 1.1.0
+  logins:
+    description: Internal. Set by the collection's action plugin only, which refuses it in a task.
+    type: str
+    version_added: 1.2.0
 """
 
     POLICY = r"""

@@ -13,6 +13,7 @@ TLS 1.2. Python cannot choose the signature algorithms of TLS 1.3.
 
 from __future__ import annotations
 
+import contextlib
 import socket
 import ssl
 import time
@@ -159,11 +160,10 @@ def _fetch_certificate(
     tls = _build_context(suites).wrap_bio(incoming, outgoing, server_hostname=server_name)
     received = b""
     while True:
-        try:
+        with contextlib.suppress(ssl.SSLWantReadError):  # it needs more of the server's messages
             tls.do_handshake()
             break
-        except ssl.SSLWantReadError:
-            answer = outgoing.read()
+        answer = outgoing.read()
         # OpenSSL answers only messages that it has verified. A server with TLS 1.2 that requires a client certificate
         # aborts after this answer, and Python would then withhold the server's certificate.
         if answer and (certificate := _find_certificate_before_request(received)):

@@ -29,7 +29,7 @@ class RequestDescription(CommonDescription, UsageDescription):
     subject: str | None
 
 
-class CertificateDescription(RequestDescription):
+class CertificateDescription(RequestDescription):  # pylint: disable=duplicate-bases
     """The public facts of a certificate. A name or time that cannot be parsed is None."""
 
     issuer: str | None

@@ -107,13 +107,13 @@ class KeyDescription(KeyState, ArchiveFacts):
     """A result without its text."""
 
 
-class Row(KeyDescription):
+class Row(KeyDescription):  # pylint: disable=duplicate-bases
     """The result for one key location."""
 
     text: str
 
 
-class LostRow(Row):
+class LostRow(Row):  # pylint: disable=duplicate-bases
     """A lost key that can be requested."""
 
     #: The owner to name in its request.

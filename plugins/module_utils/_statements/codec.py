@@ -51,6 +51,7 @@ Reason = Annotated[str, check_reason]
 
 def since(version: int, default: object) -> Any:
     """Declare a dataclass field that a JSON format has only from this version on; earlier ones get ``default``."""
+    # pylint: disable-next=invalid-field-call
     return field(default=default, repr=not isinstance(default, bytes), metadata={"since": version})
 
 

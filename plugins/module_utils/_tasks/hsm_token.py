@@ -189,7 +189,7 @@ def _inspect(spec: _TokenSpec, protected: Sequence[str]) -> protocol.Contents | 
     match = _find_initialized(spec, libraries.list_tokens(library))
     if match is None:
         return None
-    facts, token = match
+    facts, token = match  # pylint: disable=unpacking-non-sequence
     pins = [pin for pin in (spec.pins["pin"], spec.pins["old_pin"]) if pin is not None]
     contents = token_contents.inspect(spec.text, facts, token, pins, protected)
     # A rejected PIN leaves its session open. If that remains, C_InitToken fails and reports it.
@@ -232,7 +232,7 @@ def _decide(spec: _TokenSpec) -> _Decision:
     if match is None:
         return _decide_for_new_token(spec, tokens)
 
-    facts, token = match
+    facts, token = match  # pylint: disable=unpacking-non-sequence
     if spec.reinitialize:
         _require_pin(spec, "so_pin", "to initialise the token again")
         session.refuse_last_try(facts, session.SECURITY_OFFICER)

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
+# pylint: disable-next=unused-import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey

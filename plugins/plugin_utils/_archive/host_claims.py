@@ -80,8 +80,8 @@ def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
         if revision.host == host:
             locations.append(revision.place)
 
-    for location in filter(None, locations):
-        if _identify(location) == _identify(key) or _is_successor(location, key) or _is_successor(key, location):
+    for known in filter(None, locations):
+        if _identify(known) == _identify(key) or _is_successor(known, key) or _is_successor(key, known):
             return True
     return False
 

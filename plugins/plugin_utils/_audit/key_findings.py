@@ -239,7 +239,7 @@ def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Itera
         declared_mode = read_declared_mode(key)
         if key.container == WIREGUARD and key.group == "systemd-network":
             declared_mode = 0o640  # systemd-networkd reads its keys through this group
-        if declared_mode is None or key.mode & ~declared_mode:
+        if declared_mode is None or (key.mode | declared_mode) != declared_mode:
             detail = f"its mode is {key.mode:04o}, owner {key.owner}:{key.group}"
             # The mode and owner are part of the fingerprint, so an acceptance lapses when they change.
             subject = f"{key.mode:04o} {key.owner}:{key.group}"

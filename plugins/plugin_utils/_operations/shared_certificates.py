@@ -80,7 +80,7 @@ def choose(context: Context, plans: Sequence[CertificatePlan]) -> list[Certifica
 
     ends = numbered.find_ends(context.vault, paths.chosen_certificate, pending)
     while pending:
-        claims = _read_claims(context.vault, {name: own.facts.key_id for name, (_, own) in pending.items()}, ends)
+        claims = _read_claims(context.vault, {name: own.facts.key_id for name, (_index, own) in pending.items()}, ends)
         proposals = {}
         for name, (index, own) in pending.items():
             chosen[index] = _prefer_claimed(context, plans[index], own, claims.get(name, ()))

@@ -67,6 +67,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
 
 _Requested = Outcome[csr.Row]
+_ALL_MODULES = tuple(KEYS_OPTION_BY_MODULE)
 
 
 class _ReceiptsNotWritten(Exception):
@@ -118,7 +119,7 @@ class ProvisioningPass:
         self._facts_request = self._build_facts_request()
         self._inspections = self._attach_inspections()
 
-    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = KEYS_OPTION_BY_MODULE) -> None:
+    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = _ALL_MODULES) -> None:
         """Make the operations of these modules skip some keys from now on."""
         if not keys:
             return

@@ -99,7 +99,7 @@ class RotationItems:
         params = self._params
         return ArchiveSettings(
             key_owner=params["key_owner"] or self._host,
-            recovery_groups=cast("list[GroupOption]", params["recovery_groups"]),
+            recovery_groups=cast(list[GroupOption], params["recovery_groups"]),
             minimum_threshold=params["minimum_threshold"],
             on_refusal=params["on_refusal"],
         )

@@ -83,7 +83,7 @@ class TokenKeys(SealingStore):
             OptionError: An item has a passphrase, or no PIN.
             KeyReferenceError, TokenError, WrongPin: A token cannot be opened.
         """
-        items = cast("Sequence[KeyItem]", context.items)
+        items = cast(Sequence[KeyItem], context.items)
         lock_directory = choose_lock_directory(context.state_dir, context.read_only)
         requested = [_parse_uri_and_pin(item) for item in items]
         tokens = context.stack.enter_context(OpenTokens(requested, lock_directory, missing_ok=missing_ok))

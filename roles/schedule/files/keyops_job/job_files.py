@@ -191,7 +191,7 @@ def is_count(value: object) -> bool:
 
 def is_timestamp(value: object) -> bool:
     """Return whether a value is a time that a certificate can have, in seconds since 1970."""
-    return type(value) is int and abs(value) <= LAST_TIMESTAMP
+    return isinstance(value, int) and not isinstance(value, bool) and abs(value) <= LAST_TIMESTAMP
 
 
 def is_mapping_of(value: object, is_valid: Callable[[object], bool]) -> bool:
