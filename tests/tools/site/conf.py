@@ -17,7 +17,7 @@ project = "keyops.lifecycle"
 version = release = yaml.safe_load((Path(__file__).parents[3] / "galaxy.yml").read_text())["version"]
 
 extensions = ["myst_parser", "sphinx_antsibull_ext", "sphinx_rtd_theme"]
-exclude_patterns = [".*", "**/tests/reader"]
+exclude_patterns = [".*", "tests/reader"]
 nitpicky = True
 smartquotes = False
 highlight_language = "none"
