@@ -66,7 +66,7 @@ _ARCHIVE_REFUSED = (
 )
 _ARCHIVE_ROTATED = (
     "Archive it with key_archive, or the playbook archive, before it is lost. Add it to keyops_keys first if the "
-    "current key of its item was delivered or removed."
+    "current key of its item was delivered or removed, or is selected by id=."
 )
 _DECLARE_AND_ARCHIVE = (
     "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "

@@ -266,8 +266,8 @@ class Host:
             item[action] = [service]
         self.items[name] = item
 
-    def declare_old_token_key(self, label: str) -> None:
-        """Give a predecessor of the token's decryption key an item, which has its label as its name."""
+    def declare_kept_token_key(self, label: str) -> None:
+        """Give a predecessor or successor of the token's decryption key an item, with its label as the name."""
         self.items[label] = {"usage": self.items[TOKEN_DECRYPTION_KEY]["usage"]}
         self._write_uri(label, self.items[label])
 

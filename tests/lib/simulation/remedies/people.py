@@ -97,19 +97,22 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         if copy.path == remedy.get("key") and copy.host.is_out_of_service and not copy.shows_signing:
             _declare(simulation, copy)  # its host is being retired
     if "host" in remedy and locations.is_on_token(remedy["key"]):
-        _declare_old_token_key(simulation, remedy["host"], remedy["key"])
+        _declare_kept_token_key(simulation, remedy["host"], remedy["key"])
 
 
-def _declare_old_token_key(simulation: Simulation, host_name: str, uri: str) -> None:
-    """Give a predecessor on a token an item of its own, if the item of the key in use has not helped."""
+def _declare_kept_token_key(simulation: Simulation, host_name: str, uri: str) -> None:
+    """Give a predecessor or successor on a token its own item, if the item of the key in use has not helped."""
     host = simulation.world.find_host(host_name)
     label = locations.read_label(uri)
-    is_predecessor = "." in label and not label.endswith(".next")
-    if not is_predecessor or not incidents.has_seen(simulation, f"{uri} on {host_name} has no item"):
+    if "." not in label or not incidents.has_seen(simulation, f"{uri} on {host_name} has no item"):
         return
-    key = simulation.state.find_key(uri)
-    if key and not simulation.state.vault.is_archived(key.key_id):
-        host.declare_old_token_key(label)
+    key = simulation.state.find_key(host.locate(label))
+    if key is None or simulation.state.vault.is_archived(key.key_id):
+        return
+    host.declare_kept_token_key(label)
+    if label.endswith(".next"):  # it will leave this label, so its item is only for one run
+        run_and_follow(simulation, Run("archive", limit=host.name))
+        del host.items[label]
 
 
 @action
