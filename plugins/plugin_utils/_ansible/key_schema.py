@@ -224,10 +224,11 @@ class DeclaredKey(TypedDict, total=False):
     archive: Annotated[
         Union[bool, str],
         Option(
-            "`false` excludes a nonsigning key from the archive.",
+            "Whether to archive a nonsigning key: `required` (or `true`), `possible` or `never` (or `false`). "
+            "The first two differ only [on tokens](#keys-on-tokens).",
             ["private_key", "key_archive", "key_rotation"],
             "archive",
-            default="`true`",
+            default="`possible`",
         ),
     ]
     key_owner: Annotated[
