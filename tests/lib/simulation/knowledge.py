@@ -74,6 +74,9 @@ def _record_token_users(step: Transition) -> None:
         step.ledger.token_users.setdefault((host.token, name), set()).add(host.name)
         if key and step.is_success_of("provision"):
             told.token_keys[host.name, name] = key.key_id
+    reported = step.run.variables.get("keyops_compromised_host")
+    if reported and step.after.vault.is_out_of_service(reported):
+        told.token_keys = {user: key_id for user, key_id in told.token_keys.items() if user[0] != reported}
     for host, name in step.list_token_leavers():
         step.ledger.token_users.get((host.token, name), set()).discard(host.name)
 

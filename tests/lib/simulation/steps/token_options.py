@@ -126,6 +126,8 @@ def _can_move_mail_key(simulation: Simulation, host: Host) -> bool:
     """Return whether a host has an archived elliptic curve key for mail with all its files, and room on its token."""
     if host.is_out_of_service or host.is_post_quantum or "mail" not in host.list_copyable_keys():
         return False
+    if host.items["mail"]["algorithm"].startswith("ml-"):  # a migration has begun, and tokens have no such keys
+        return False
     if host.token and (host.token.is_shared or host.token.unwraps or TOKEN_DECRYPTION_KEY in host.items):
         return False
     if any(path.startswith(f"{host.items['mail']['key']}.") for path in simulation.state.files):
