@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -328,6 +329,11 @@ def _format_remedy(
                 f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, "
                 f"{request}: {command} -e {variable}"
             )
+
+    departed_ids = departures.find_keys(vault, lost.values())
+    for key, key_id in lost.items():
+        if key_id in departed_ids:
+            return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])
     return f"To recover it, {offer('request it with', 'recover', **variables)}: {command}"
 
 
@@ -353,18 +359,40 @@ def _format_request_by_key_id(host: str, inventory: Sequence[str], key: str, rec
     )
 
 
-def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
+def _format_request_for_departed(host: str, inventory: Sequence[str], key: str, revisions: Sequence[Record]) -> str:
+    """Return advice on the lost key of a person who has left. Its item may name the host's next user by now."""
+    owner = get_last_owner(revisions, host)
+    variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": owner, "keyops_request_places": key}
+    request = offer("request it with", "recover", **variables)
+    command = build_request_command(inventory, host, [key], owner)
+    return f"{key} is the key of {owner!r}, who has left. Only if {host} may still have it, {request}: {command}"
+
+
+def get_last_owner(revisions: Sequence[Record], host: str) -> str:
+    """Return the owner for whom a key was last archived, by this host if it has archived the key."""
+    from_host = [revision for revision in revisions if revision.host == host]
+    return (from_host or revisions)[-1].key_owner
+
+
+def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str], owner: str | None = None) -> str:
     """Return the ansible-playbook command that requests the recovery of archived keys that are missing from a host.
 
     Args:
         inventory: The values for ``-i``.
         host: The host's inventory name.
         keys: The paths or PKCS#11 URIs of the missing keys.
+        owner: The owner to name in the request. The default is the one in the inventory.
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.
     if all(_UNQUOTED_REFERENCE.fullmatch(location) for location in locations):
-        variable = f"keyops_request_places={','.join(locations)}"
+        places = f"keyops_request_places={','.join(locations)}"
     else:
-        variable = json.dumps({"keyops_request_places": locations})
-    return format_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", variable)
+        places = json.dumps({"keyops_request_places": locations})
+    variables = [f"keyops_host={host}", "keyops_reason=lost", places]
+
+    if owner and _UNQUOTED_REFERENCE.fullmatch(owner):
+        variables.append(f"keyops_key_owner={owner}")
+    elif owner:
+        variables.append(json.dumps({"keyops_key_owner": owner}))
+    return format_command(inventory, "request", *variables)

@@ -20,7 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import (
+    build_request_command,
+    get_last_owner,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -171,6 +174,12 @@ def _report_lost_key(
     detail = f"the key was archived{on_date} and is now missing from the host"
     command = build_request_command(inventory, host.name, [location])
     remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
+    if revisions and key_id in vault.departed:
+        command = build_request_command(inventory, host.name, [location], get_last_owner(revisions, host.name))
+        remedy = (
+            "Its owner has left. If the host has a new user, set lost: replace in the key's item, and run provision. "
+            f"Only if the host may still have this key, request it with: {command}"
+        )
     assessed = vault.survey.keys.get(key_id)
     if assessed and assessed.is_written_off:
         remedy = "Its archive is written off. Unless a backup has the file, remove its item from keyops_keys."

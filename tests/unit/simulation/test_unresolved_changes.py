@@ -5,6 +5,7 @@
 """The status and the audit show a rollback or a revoked certificate until it is resolved, whatever has caused it."""
 
 import json
+import shlex
 import sqlite3
 from pathlib import Path
 
@@ -218,6 +219,25 @@ def test_a_departed_persons_item_is_exempt_until_it_is_reassigned(simulation):
     item["key_owner"] = "alice@example.com"
     assert playbooks.play(simulation.world.build_site(), Run("rotate")).succeeded
     assert report(simulation) == (["withdrawn"], [])
+
+
+@pytest.mark.system
+def test_the_request_for_a_departed_persons_lost_key_names_that_person(simulation):
+    item = provision(simulation, "alice").items["alice"]
+    assert simulation.run(DEPARTURE).succeeded
+    item["key_owner"] = "bob@example.com"
+    Path(item["key"]).unlink()
+
+    message = simulation.run(Run("provision")).message
+    playbooks.play(simulation.world.build_site(), Run("audit"))
+    (path,) = simulation.world.directory.rglob("audit.json")
+    (finding,) = [row for row in json.loads(path.read_text())["findings"] if row["id"] == "KL031"]
+
+    command = message[message.index("ansible-playbook") :]
+    assert "'alice@example.com', who has left" in message
+    assert finding["remedy"].endswith(command)
+    variables = dict(word.split("=") for word in shlex.split(command) if word.startswith("keyops_"))
+    assert simulation.run(Run("request", variables)).succeeded
 
 
 @pytest.mark.full
