@@ -229,6 +229,12 @@ def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
         keys[location] = keys.pop(recorded)
 
 
+def drop_certificate(keys: ObservedKeys, key: str) -> None:
+    """Remove the entry of a key whose item has no certificate, unless it records a rollback of the key alone."""
+    if key in keys and keys[key].restored != "":
+        del keys[key]
+
+
 def forget(vault: Vault | None, host: str, removed: Collection[str], declared: Collection[str] = ()) -> list[str]:
     """Record that some of the ``declared`` keys were removed on purpose, and return warnings."""
 

@@ -65,10 +65,16 @@ class PassObservations:
         observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
         for item in self.params["generate"]:
             key = item["key"]
-            if item["state"] != "present" or not item["certificate"] or KeyLocation.parse(key).is_successor:
+            if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
+            if not item["certificate"]:
+                observed_keys.drop_certificate(keys, key)
+                continue
+
             observed = keys.setdefault(key, ObservedKey())
             observed.ahead = self.params["ahead"]
+            if observed.has_services and key not in served:
+                observed.is_pending = False  # its item no longer names a service that could be notified
             observed.has_services = key in served
             if key not in key_ids:
                 continue

@@ -75,9 +75,10 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         outcome = state.progress.of(key).outcome
         if key in keys and key in state.inspections.rows:
             _end_abandoned_rollback(state.inspections.rows[key], keys[key])
-        if not item["certificate"] and key in keys and keys[key].restored == "":
+        if not item["certificate"]:
+            observed_keys.drop_certificate(keys, key)
             continue
-        if not item["certificate"] or outcome == "delivered":
+        if outcome == "delivered":
             keys.pop(key, None)
             continue
 

@@ -7,6 +7,6 @@
     name: keyops.lifecycle.services
     tasks_from: update.yml
   vars:
-    __keyops_records_loaded: "{{ __keyops_provisioned.certified.waiting is defined }}"
+    __keyops_records_loaded: true
     __keyops_changed_keys: "{{ __keyops_provisioned.changed_keys }}"
   when: __keyops_provisioned.services_outdated | default(false)

@@ -122,6 +122,24 @@ def test_a_failed_renewal_is_not_reported_as_healthy(simulation):
     assert read_states(simulation) == {"www": "valid", "mail": "valid"}
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("removed", [["restart"], ["restart", "certificate", "request"]])
+def test_a_key_is_not_unverified_once_its_item_names_no_service(simulation, removed):
+    host = provision(simulation, "api", "mail")
+    simulation.settle()
+    host.set_service_fault("gateway", "fails")
+    host.items["mail"]["request"]["subject_alt_name"] = ["DNS:smtp.example.com"]
+    assert not simulation.run(Run("provision")).succeeded
+    assert len(read_summary(simulation)["unverified"]) == 1
+
+    item = host.items.pop("mail")
+    host.items["unserved"] = {option: value for option, value in item.items() if option not in removed}
+    assert simulation.run(Run("provision")).succeeded
+
+    assert read_summary(simulation)["unverified"] == []
+    assert ("mail" in read_states(simulation)) == ("certificate" not in removed)
+
+
 def test_only_keys_that_are_still_in_use_become_overdue(simulation):
     host = provision(simulation, "api", "smtp", "www", "shop", "partner")
     host.items["api"]["state"] = "absent"
