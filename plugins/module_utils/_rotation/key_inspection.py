@@ -25,6 +25,9 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     """Read an item's key in use, its successor and its pending switch."""
     pending = rotation_files.read_pending_switch(state_dir, normalize(item["key"]))
     agreed = rotation_files.read_agreed_switch(state_dir, normalize(item["key"])) if item.get("shared_hsm") else None
+    unfinished = store.find_unfinished_switch(item)
+    if unfinished and unfinished.key_id not in [switch.key_id for switch in (pending, agreed) if switch]:
+        agreed = unfinished  # this host has lost its record
     current, successor = store.inspect_rotation(item, agreed or pending)
     key_ids = [current.facts.key_id] if current else []
     if pending and not pending.concerns(normalize(item["key"]), key_ids):

@@ -18,7 +18,8 @@ After a kill before the successor is active, the next run starts again. Later, i
 5. While a switch is pending, it reports "changed", so that the services are notified.
 
 Each host of a shared HSM first *agrees*: it takes step 1, and records the switch apart from a pending one. Once any
-host has taken step 4, the others find the agreed key in use, and take steps 2 and 5.
+host has taken step 4, the others find the agreed key in use, and take steps 2 and 5. So does a host that has lost
+its record of a switch which the store has noted.
 
 To finish, the new key must be active and valid. Step 5 is repeated; then an old signing key is removed with its CSR,
 and last the record of the pending switch. Only a key that this host has recorded as replaced (replaced_keys.py) is
@@ -117,6 +118,8 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
         _record_switch(store, rotation, pending, state_dir)  # 2
         switch_files.preserve_public_files(item, pending.old_key_id)  # 3
         store.activate_successor(rotation, pending)  # 4
+    elif _has_lost_files(store, rotation, pending):
+        return _end_in_store(store, rotation, pending, warnings)
     elif pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
     _complete_switch(store, rotation, pending, warnings)  # 5
@@ -144,6 +147,25 @@ def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwi
         rotation_files.remove_agreed_switch(state_dir, rotation.agreed_switch.key)
 
 
+def _has_lost_files(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> bool:
+    """Return whether only the store knows of a switch, and the host lacks the new key's certificate too."""
+    item = rotation.item
+    if pending != rotation.agreed_switch or store.find_unfinished_switch(item) != pending:
+        return False
+    return bool(item["certificate"]) and not rotation_certificates.has_certificate(item, pending.key_id)
+
+
+def _end_in_store(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, warnings: list[str]) -> Row:
+    """Leave only the new key at the location in use. The services are not notified, because they could not load it."""
+    store.complete_activation(rotation, pending)
+    warnings.append(
+        f"{rotation.location}: an interrupted rotation had put the key {pending.key_id[:16]}... in use. This host no "
+        "longer has its certificate"
+    )
+    has_old_key = pending.old_key_id[:16] in store.list_predecessor_ids(rotation)
+    return _build_changed_row(rotation, "current", pending, has_old_key)
+
+
 def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, warnings: list[str]) -> None:
     """Do what remains once the successor is active."""
     store.complete_activation(rotation, pending)
@@ -168,6 +190,8 @@ def finish(
     pending = rotation.active_switch
     if pending is None:
         return _build_unchanged_row(rotation)
+    if _has_lost_files(store, rotation, pending):
+        return _end_in_store(store, rotation, pending, warnings)
 
     if pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)

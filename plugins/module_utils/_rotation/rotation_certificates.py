@@ -174,6 +174,12 @@ def read_successor_leaf(item: KeyItem, key_id: str) -> CertificateFacts | None:
     return chain.certificates[0] if chain else None
 
 
+def has_certificate(item: KeyItem, key_id: str) -> bool:
+    """Return whether the certificate in use, or the successor's, is that of this key."""
+    in_use = certificate_files.read_key_certificates(item["certificate"], key_id, item["passphrase"])
+    return bool(in_use or read_successor_leaf(item, key_id))
+
+
 def read_successor_issuer_id(item: KeyItem, key_id: str | None, state_dir: str) -> str | None:
     """Return the issuer in the installation note of the certificate of the successor ``key_id``, or None."""
     if key_id is None:

@@ -206,8 +206,10 @@ def write_agreed_switch(state_dir: str, agreed: PendingSwitch) -> None:
 
 
 def remove_agreed_switch(state_dir: str, path: str) -> None:
-    """Remove the record of an agreed switch."""
-    safe_files.remove(_get_agreed_switch_path(state_dir, path))
+    """Remove the record of an agreed switch, if this host has one."""
+    state_path = _get_agreed_switch_path(state_dir, path)
+    if os.path.lexists(state_path):
+        safe_files.remove(state_path)
 
 
 def _get_agreed_switch_path(state_dir: str, path: str) -> str:

@@ -62,7 +62,8 @@ class Rotation:
     Attributes:
         pending_switch: The recorded switch that has not been announced yet.
         problem: Why the successor cannot be activated yet.
-        agreed_switch: The switch of a shared key for which this host has recorded that it is ready.
+        agreed_switch: The switch of a shared key for which this host has recorded that it is ready, or an unfinished
+            one that only the store has recorded. The host takes it over once its new key is in use.
     """
 
     item: KeyItem = field(repr=False)
@@ -135,6 +136,10 @@ class RotatingStore(Protocol):
     @abstractmethod
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: Permit) -> None:
         """Destroy a predecessor."""
+
+    def find_unfinished_switch(self, item: KeyItem) -> PendingSwitch | None:
+        """Return the switch that has left two keys at the location in use, if the store itself has a record of it."""
+        return None
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
         """Return the first 16 digits of the ID of each predecessor that may exist, even if it cannot be read."""

@@ -29,26 +29,35 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
-def switch(state: RotationState) -> None:
-    """Activate the successors that are ready, and complete the switches that an earlier run has begun."""
+def switch(state: RotationState) -> bool:
+    """Activate the successors that are ready, and complete the switches that an earlier run has begun.
+
+    Returns:
+        Whether a switch has ended without anything to finish, because the host has lost the new key's certificate.
+    """
     planned = [key for key in state.select(NextStep.SWITCH, NextStep.FINISH) if _needs_switch(state, key)]
     if not planned:
-        return
+        return False
     keys = [key.key for key in planned]
     state.switched.update(keys)
     archive_items = _list_unrecorded(state, planned)
     attach_archive_facts(state, archive_items, is_stable=False)
 
     activated = {key.key for key in planned if key.plan.step is NextStep.SWITCH}
+    has_ended = False
     for row in _run_rotation(state, keys, switching.switch):
         progress = state.progress.of(row["key"])
-        if row["changed"] and not progress.is_stopped:
+        if row["changed"] and row["state"] == "current":
+            state.switched.discard(row["key"])
+            has_ended = True
+        elif row["changed"] and not progress.is_stopped:
             progress.key_id = row["key_id"]
             progress.is_served = False
             progress.is_confirmed = False
             progress.is_replaced |= row["key"] in activated
             progress.outcome = "rotated" if state.host.check_mode else ""
     record_certificates(state, archive_items)
+    return has_ended
 
 
 def _needs_switch(state: RotationState, key: PlannedKey) -> bool:

@@ -214,9 +214,10 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     _record_owners(state)
     shared_switches.agree(state)
     shared_switches.decide(state, peers)
-    rotation_steps.switch(state)  # 5
+    has_ended = rotation_steps.switch(state)  # 5
     state.connection.send_deferred()
-    if rotation_steps.finish(state) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
+    has_finished = rotation_steps.finish(state)
+    if (has_ended or has_finished) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
         _execute(state, peers)  # a key whose earlier rotation is now finished is due again
     supplied_certificates.remove_installed(state)

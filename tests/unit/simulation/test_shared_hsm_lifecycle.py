@@ -529,7 +529,7 @@ def test_host_with_the_id_of_a_replaced_key_is_told_to_remove_it(simulation):
 @pytest.mark.system
 def test_host_that_leaves_during_a_rotation_gives_up_the_successor_too(simulation):
     cluster, key_id = start(simulation, TOKEN_DECRYPTION_KEY)
-    assert cluster.play("rotate", fault=Fault("token_kill", 8), keyops_rotate_key_ids=[key_id]).was_killed
+    assert cluster.play("rotate", fault=Fault("token_kill", 9), keyops_rotate_key_ids=[key_id]).was_killed
     cluster.hosts[0].items[cluster.name]["state"] = "absent"
     cluster.run("rotate")
     new_id = cluster.read_keys()[cluster.name]

@@ -12,10 +12,12 @@ from cryptography import x509
 from harness import prerequisites
 from hsm import in_process
 from hsm.tokens import SOFTHSM
-from simulation import token_reader, tokens
+from simulation import pki, token_reader, tokens
+from simulation.faults import Fault
 from simulation.hosts import TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.runner import Manner
 
 pytestmark = pytest.mark.system
 
@@ -207,3 +209,30 @@ def test_a_bought_certificate_is_installed_for_a_reused_key(world, is_on_token):
     stored = [found.certificate for found in host.token.read_objects() if found.certificate]
     assert stored == ([bought] if is_on_token else [])
     assert not play(world, "rotate").changed
+
+
+@pytest.mark.full(except_first=2)
+@pytest.mark.parametrize("name", [TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY])
+@pytest.mark.parametrize("step", [6, 3, 4, 5, 7, 8, 9, 10, 11])
+def test_one_rotation_repairs_a_killed_switch_of_which_the_host_has_lost_all_files(simulation, world, name, step):
+    host = add_host(world, name)
+    assert simulation.run(Run("provision")).succeeded
+    simulation.settle()
+    backup = shutil.copytree(host.disk, host.directory / "backup")
+    old_id = simulation.state.find_key(host.items[name]["key"]).key_id
+    simulation.run(Run("rotate", {"keyops_rotate_key_ids": [old_id]}), Manner(Fault("token_kill", step)))
+    shutil.rmtree(host.disk)
+    shutil.copytree(backup, host.disk)
+
+    outcome = play(world, "rotate")
+
+    assert outcome.succeeded, outcome.message
+    objects = host.token.read_objects()
+    (in_use,) = [found for found in objects if found.private_key and found.label == name]
+    served = x509.load_pem_x509_certificate(host.manager.get_served_path(name).read_bytes())
+    assert pki.compute_key_id(served.public_key()) == in_use.key_id != old_id
+    assert [found.label for found in objects if found.label.endswith(".next")] == []
+    assert (old_id in [found.key_id for found in objects if found.private_key]) == (name == TOKEN_DECRYPTION_KEY)
+
+    assert play(world, "rotate", keyops_rotate_key_ids=[in_use.key_id]).succeeded
+    assert [found.label for found in host.token.read_objects() if found.kind == "data"] == []

@@ -8,6 +8,7 @@ predecessor.
 
 - Key IDs determine what is done, so a killed run can be repeated. The successor is relabelled first, so two keys
   briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
+  Meanwhile, the token has a note of which key is the new one (switch_notes.py).
 - An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor works under
   the label, and only if it can have done nothing but sign. Any other old key is kept, or else nothing is switched.
 - A key whose URI has ``id=`` is only inspected. Its successor would have another ID.
@@ -43,8 +44,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     TOKEN,
     build_predecessor_name,
     build_successor_name,
+    normalize,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, switch_notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -101,6 +103,14 @@ class TokenRotation(RotatingStore):
             successors = token.list_private_keys(build_successor_name(label))
             return _describe(item, current) if current else None, _describe(item, successors[0]) if successors else None
 
+    def find_unfinished_switch(self, item: KeyItem) -> PendingSwitch | None:
+        """Return the switch that the token has noted, if its two keys share the item's label."""
+        token = self._tokens.get_token(item["key"])
+        if token is None or not TOKEN.can_rename(item["key"]):
+            return None
+        key_ids = [str(private.key_id) for private in token.list_private_keys(TOKEN.get_name(item["key"]))]
+        return switch_notes.find(token, normalize(item["key"]), key_ids)
+
     def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
         """Return the keys whose labels end in the first digits of their own key ID."""
         token = self._tokens.get_token(rotation.item["key"])
@@ -137,16 +147,16 @@ class TokenRotation(RotatingStore):
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Give the successor the label in use, which the old key still has too."""
-        while self._partial_keys:
-            key_pairs.destroy_object(self._partial_keys.pop())
-        label = TOKEN.get_name(rotation.location)
-        self._relabel_key(rotation, switch, switch.key_id, build_successor_name(label), label)
+        switch_notes.write(self._get_token(rotation), switch)
+        self._relabel_successor(rotation, switch)
 
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Remove what is left under the successor's label, and relabel or destroy the old key."""
-        self.activate_successor(rotation, switch)
+        self._relabel_successor(rotation, switch)
         label = TOKEN.get_name(rotation.location)
         self._relabel_key(rotation, switch, switch.old_key_id, label, build_predecessor_name(label, switch.old_key_id))
+        with key_in_errors(rotation.location):
+            switch_notes.remove(self._get_token(rotation), switch.old_key_id)
 
     def activate_certificate(self, rotation: Rotation, switch: PendingSwitch, warnings: list[str]) -> None:
         """Put the new key's certificate in the place of the old key's."""
@@ -212,6 +222,12 @@ class TokenRotation(RotatingStore):
         """Assess the destruction of an old key that cannot be relabelled, which ``destroy_unarchived`` may permit."""
         removal = predecessors.inspect_removal(_describe(item, old), item, self._state_dir)
         return replace(removal, is_waived=item["destroy_unarchived"] and item["old_keys"] != "keep")
+
+    def _relabel_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        while self._partial_keys:
+            key_pairs.destroy_object(self._partial_keys.pop())
+        label = TOKEN.get_name(rotation.location)
+        self._relabel_key(rotation, switch, switch.key_id, build_successor_name(label), label)
 
     def _relabel_key(
         self, rotation: Rotation, switch: PendingSwitch, key_id: str, old_label: str, new_label: str

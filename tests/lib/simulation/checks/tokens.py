@@ -103,12 +103,20 @@ def check_label_stays_in_use(step: Transition) -> Iterator[str]:
     if step.run.playbook in ("retire_host", "compromise"):
         return
     for host, name, item in list_token_items(step.world.hosts):
-        if _is_given_up_by_all_users(step, host, name):
+        if _is_given_up_by_all_users(step, host, name) or _is_removed_as_banned(step, host, name):
             continue
         if item.get("state") != "absent" and list_keys_in_use(step.before, host, name):
             require(list_keys_in_use(step.after, host, name), "token: key is gone", f"{name} on {host.name}")
             if step.outcome.was_killed:
                 yield "token: a label has a key after a kill"
+
+
+def _is_removed_as_banned(step: Transition, host: Host, name: str) -> bool:
+    """Return whether a host of this run declares the key as absent, and a ban lets it disregard the other users."""
+    keys = list_keys_in_use(step.before, host, name)
+    is_banned = all(step.before.vault.has(f"freezes/ban/{key.key_id}") for key in keys)
+    sharers = [other for other in step.list_hosts() if other.token is host.token and name in other.items]
+    return is_banned and any(other.items[name].get("state") == "absent" for other in sharers)
 
 
 def _is_given_up_by_all_users(step: Transition, host: Host, name: str) -> bool:

@@ -19,7 +19,7 @@ from simulation.steps import keys
 from simulation.steps.registry import step
 
 #: The most steps that one key's rotation takes on its token.
-_MAX_TOKEN_STEPS = 10
+_MAX_TOKEN_STEPS = 12
 
 
 def require_library() -> None:
