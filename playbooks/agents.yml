@@ -20,11 +20,6 @@
     - name: Read the inventory
       ansible.builtin.import_tasks: tasks/sample_hosts.yml
 
-    - name: Refuse mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-        strict: true
-      when: keyops_strict | default(false) | bool
-
     - name: Read replies, complete changes and write letters
       keyops.lifecycle.recovery_agents:
         vault: >-

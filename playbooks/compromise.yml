@@ -21,11 +21,6 @@
     - name: Read the inventory
       ansible.builtin.import_tasks: tasks/sample_hosts.yml
 
-    - name: Refuse mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-        strict: true
-      when: keyops_strict | default(false) | bool
-
     - name: Check the required variables
       ansible.builtin.assert:
         that:
@@ -49,7 +44,7 @@
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
         __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
-      when: keyops_revoke_first | default(false) | bool
+        __keyops_revokes_now: "{{ keyops_revoke_first | default(false) }}"
 
 - name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

@@ -39,17 +39,12 @@
     - name: Read the inventory
       ansible.builtin.import_tasks: tasks/sample_hosts.yml
 
-    - name: Refuse mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-        strict: "{{ keyops_strict | default(false, true) }}"
-        only_if_strict: true
-      run_once: true
-
     - name: Check the required variables
       ansible.builtin.assert:
         that: keyops_host is defined and keyops_reason is defined
         fail_msg: Set keyops_host and keyops_reason.
         quiet: true
+      run_once: true
 
     - name: Find its keys
       ansible.builtin.import_role:

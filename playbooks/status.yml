@@ -20,11 +20,6 @@
     - name: Read the inventory
       ansible.builtin.import_tasks: tasks/sample_hosts.yml
 
-    - name: Refuse mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-        strict: true
-      when: keyops_strict | default(false) | bool
-
     - name: Compare the vault with the current agents
       keyops.lifecycle.archive_status:
         vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=__keyops_samples.vault) }}"

@@ -4,12 +4,13 @@
 ---
 # Each issuer in the inventory revokes those certificates in __keyops_to_revoke that it has issued.
 # The user's own CAs also get __keyops_to_confirm, because their records may have been lost since the vault noted those.
+# The conditions are in the list, because Ansible evaluates the role's loop before any "when", and the issuers may need secrets.
 - name: Revoke the certificates
-  ansible.builtin.include_role:
+  ansible.builtin.import_role:
     name: keyops.lifecycle.certify
     tasks_from: revoke.yml
   vars:
     __keyops_revocation_vault: "{{ __keyops_officer_vault }}"
     __keyops_revocations: >-
-      {{ __keyops_all_issuers | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason) }}
-  when: (__keyops_to_revoke + __keyops_to_confirm) | length > 0
+      {{ __keyops_all_issuers | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason)
+         if __keyops_revokes_now | default(true) | bool and (__keyops_to_revoke + __keyops_to_confirm) | length > 0 else [] }}

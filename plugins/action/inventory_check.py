@@ -42,6 +42,8 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if self._variables.get(host_samples.REQUEST):
+            in_play = list(self._read_hosts(self._variables["ansible_play_hosts_all"]))
+            inventory_check.run(task, in_play)  # it raises an error if the check is strict, and otherwise does nothing
             samples = host_samples.select((name, read_host_variables(name, self._variables)) for name in task.hosts)
             return {"changed": False, "results": [], "samples": samples}
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
