@@ -34,6 +34,12 @@ _STRAY_WORDS = "_raw_params"
 _CUT_VALUE_WARNING = (
     """A value of -e was cut at its first space. Quote it twice, as in -e "keyops_reason='disk failed'"."""
 )
+#: The result that the roles register when they create a recovery request.
+_REQUEST_RESULT = "keyops_request"
+_CUT_REQUEST_WARNING = (
+    "The recovery request is valid even with a shortened reason. A run with another reason creates a second request, "
+    "and the first stays open."
+)
 
 
 @dataclass(frozen=True)
@@ -88,7 +94,7 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
     for message, host_names in unquoted.items():
         messages.append(f"{message} ({_join_first_names(host_names)})")
     if any(_STRAY_WORDS in host.variables for host in hosts):
-        messages.append(_CUT_VALUE_WARNING)
+        messages.append(_report_cut_value(hosts))
     rows = [asdict(mistake) for mistake in unknown + unarchived]
     return {"changed": False, "results": rows, "warnings": messages}
 
@@ -171,6 +177,13 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
         [Mistake("unarchived_key", key, "", on) for key, on in unarchived.items()],
         unquoted,
     )
+
+
+def _report_cut_value(hosts: Iterable[Host]) -> str:
+    """Return the warning about a value of ``-e`` that lacks quotes, with the effect of repeating a recovery request."""
+    if any(_REQUEST_RESULT in host.variables for host in hosts):
+        return f"{_CUT_VALUE_WARNING} {_CUT_REQUEST_WARNING}"
+    return _CUT_VALUE_WARNING
 
 
 def _report_unquoted(host: Host) -> list[str]:

@@ -101,3 +101,9 @@ def test_each_host_may_be_strict(text: object) -> None:
     with pytest.raises(InventoryMistake):
         check(*hosts)
     assert check(hosts[0], host("web1", keyops_strict="no"))["warnings"]
+
+
+def test_the_warning_about_a_cut_value_states_the_effect_of_repeating_a_request() -> None:
+    (after_request,) = check(host(_raw_params="failed", keyops_request={}))["warnings"]
+    (otherwise,) = check(host(_raw_params="failed"))["warnings"]
+    assert "creates a second request" in after_request and "request" not in otherwise
