@@ -6,8 +6,8 @@
 #   ansible-playbook -i inventory keyops.lifecycle.request -e keyops_host=mail1 -e keyops_reason='disk failed'
 # By default it requests every key in keyops_keys that the host has lost. To select other keys:
 #   lost keys at these locations:  -e '{"keyops_request_places": ["/etc/keyops/mail.key"]}'
-#   any archived keys:             keyops_request_key_ids
-#   keys with new locations:       keyops_request_keys ([{key_id, key, pin}])
+#   any archived keys:             keyops_request_key_ids, with keyops_key_owner
+#   keys with new locations:       keyops_request_keys ([{key_id, key, pin}]), with keyops_key_owner
 #   all keys of one owner:         -e keyops_request_all=true -e keyops_key_owner=alice@example.com
 #   those certified for one address: -e keyops_request_email=alice@example.com -e keyops_key_owner=station
 #   another host's disk key:       -e keyops_request_disk=db1 -e keyops_request_destination=/run/db1-disk.key

@@ -59,12 +59,21 @@ class PendingRequest(TypedDict):
     expires: str
 
 
+class RequestPurpose(TypedDict):
+    """What distinguishes a recovery request for the operator."""
+
+    key_owner: str
+    reason: str
+
+
 class InspectReply(TypedDict):
     """What the host's state directory contains."""
 
     #: The key ID that a receipt expects at each relayed key reference.
     receipted: dict[str, str]
     requests: list[PendingRequest]
+    #: The purpose of each of the requests, by its ID.
+    purposes: dict[str, RequestPurpose]
     #: Those of the requests whose token has been replaced, or is now declared with another URI.
     unusable_request_ids: list[str]
 

@@ -38,6 +38,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
     stored_requests, warnings = pending_requests.load_all(state_dir)
     now = times.now()
     unexpired: list[protocol.PendingRequest] = []
+    purposes = {}
     unusable_ids = []
     for pending in stored_requests:
         request = pending.request
@@ -46,12 +47,15 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
         unexpired.append(
             {"request_id": pending.request_id, "key_ids": list(request.key_ids), "expires": request.expires}
         )
+        purposes[pending.request_id] = protocol.RequestPurpose(key_owner=request.key_owner, reason=request.reason)
         if _is_for_former_token(request, task.params["keys"], rows, state_dir):
             unusable_ids.append(pending.request_id)
 
     key_locations = task.read_relay(protocol.INSPECT)
     receipted = _receipts.read_expected_keys(state_dir, key_locations, [item["key"] for item in task.params["keys"]])
-    relay = protocol.InspectReply(requests=unexpired, unusable_request_ids=unusable_ids, receipted=receipted)
+    relay = protocol.InspectReply(
+        requests=unexpired, purposes=purposes, unusable_request_ids=unusable_ids, receipted=receipted
+    )
     return FlowResult(False, rows, relay=relay, warnings=warnings)
 
 

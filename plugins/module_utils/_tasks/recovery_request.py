@@ -82,7 +82,7 @@ def _check_algorithms(task: HostTask[protocol.Options]) -> None:
         except AlgorithmUnavailable as error:
             raise AlgorithmUnavailable(
                 f"{error}. The request was not created. To recover only the other keys, run the playbook request with "
-                "keyops_request_places or keyops_request_key_ids"
+                "keyops_request_places, or with keyops_request_key_ids and keyops_key_owner"
             ) from error
 
 

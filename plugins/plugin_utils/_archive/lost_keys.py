@@ -13,7 +13,6 @@ with ``KeyLost``, and names each lost key and the command that requests its reco
 from __future__ import annotations
 
 import json
-import re
 import shlex
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -36,7 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import (
+    format_command,
+    format_variable,
+    is_plain,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 FORBIDDEN_WARNING = (
@@ -45,8 +48,6 @@ FORBIDDEN_WARNING = (
 )
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
-#: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
-_UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~#-]+")
 
 
 @final  # lets mypy distinguish the rows by ``"action" in row``
@@ -385,14 +386,12 @@ def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[st
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.
-    if all(_UNQUOTED_REFERENCE.fullmatch(location) for location in locations):
+    if all(is_plain(location) for location in locations):
         places = f"keyops_request_places={','.join(locations)}"
     else:
         places = json.dumps({"keyops_request_places": locations})
     variables = [f"keyops_host={host}", "keyops_reason=lost", places]
 
-    if owner and _UNQUOTED_REFERENCE.fullmatch(owner):
-        variables.append(f"keyops_key_owner={owner}")
-    elif owner:
-        variables.append(json.dumps({"keyops_key_owner": owner}))
+    if owner:
+        variables.append(format_variable("keyops_key_owner", owner))
     return format_command(inventory, "request", *variables)

@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_owner_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: A heading and its lines.
@@ -37,7 +39,7 @@ _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
-    "with -e keyops_request_key_ids={}"
+    "with -e keyops_request_key_ids={key_id} {owner_option}"
 )
 _OUTSIDE_LIVE_FILE = (
     ", and keep it out of the identity file by running recover with "
@@ -94,13 +96,24 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
             exposure = stolen_disk_keys.describe_exposure(survey, key_id)
             yield f"disk key {key_id[:16]} ({record.host}:{record.place}): {exposure}"
             continue
-        recoverability = _RECOVERABLE.format(key_id) if assessed.is_recoverable else "Today's agents CANNOT recover it"
-        if assessed.is_recoverable and age_identities.find_recipient(assessed.key.revisions):
-            recoverability += _OUTSIDE_LIVE_FILE
+        recoverability = _describe_recovery(assessed)
         yield (
             f"key {key_id[:16]} of {record.key_owner} ({record.host}:{record.place}): the thief can decrypt all data "
             f"that was ever encrypted to it, backups included. Encrypt that data again. {recoverability}."
         )
+
+
+def _describe_recovery(assessed: Recoverability) -> str:
+    """Return how to recover a stolen key, or that this is impossible."""
+    if not assessed.is_recoverable:
+        return "Today's agents CANNOT recover it"
+
+    # A shared key may have several owners, of whom only some still have a quorum.
+    key_owner = assessed.routes[0].revision.key_owner
+    text = _RECOVERABLE.format(key_id=assessed.key.key_id, owner_option=format_owner_option(key_owner))
+    if age_identities.find_recipient(assessed.key.revisions):
+        text += _OUTSIDE_LIVE_FILE
+    return text
 
 
 def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str]:

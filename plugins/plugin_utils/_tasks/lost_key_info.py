@@ -122,7 +122,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "lost": plan.lost,
         "open_requests": reply.relay["requests"],
         "open_request_ids": plan.request_ids,
-        "open_request_problem": _explain_open_request_problem(task.host, reply.relay["requests"]),
+        "open_request_problem": _explain_open_request_problem(task.host, reply.relay),
         "unknown_host": unknown_host,
         "omitted_disks": omitted_disks,
         "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
@@ -183,12 +183,13 @@ def _explain_request_problem(
     return (
         f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost: "
         f"{remedy}. Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key "
-        "to another location."
+        "to another location; with either, name the key's owner in keyops_key_owner."
     )
 
 
-def _explain_open_request_problem(host: str, requests: Sequence[protocol.PendingRequest]) -> str | None:
+def _explain_open_request_problem(host: str, state: protocol.InspectReply) -> str | None:
     """Return why a recovery needs the ID of its request, or None if the host has exactly one open request."""
+    requests = state["requests"]
     if not requests:
         return (
             f"{host} has no open recovery request: none was created with this keyops_state_dir, or it is complete or "
@@ -197,8 +198,14 @@ def _explain_open_request_problem(host: str, requests: Sequence[protocol.Pending
         )
     if len(requests) == 1:
         return None
-    choices = [f"{row['request_id']} ({len(row['key_ids'])} key(s), until {row['expires']})" for row in requests]
+    choices = [_describe_request(request, state["purposes"][request["request_id"]]) for request in requests]
     return f"{host} has {len(requests)} open recovery requests. Set keyops_request_id to one of: {', '.join(choices)}."
+
+
+def _describe_request(request: protocol.PendingRequest, purpose: protocol.RequestPurpose) -> str:
+    """Return a recovery request's ID, with what the operator needs to choose among several."""
+    keys = f"{len(request['key_ids'])} key(s) of {purpose['key_owner']!r}"
+    return f"{request['request_id']} ({keys}, reason {purpose['reason']!r}, until {request['expires']})"
 
 
 def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> str | None:

@@ -58,6 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import o
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_owner_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
@@ -324,7 +325,8 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
             remedy = offer("look it up with key_archive_info", "correct")
             raise ObjectNotFound(f"the vault has no record of key {key_id}: {remedy}")
         if key_owner not in owners:
-            remedy = offer("Correct keyops_key_owner", "correct")
+            options = " or ".join(format_owner_option(owner) for owner in sorted(owners))
+            remedy = offer(f"Request it with {options}", "correct")
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
                 f"{suggest_similar_name(key_owner, owners)}. {remedy}, or set keyops_former_host if "

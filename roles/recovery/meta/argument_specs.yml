@@ -59,12 +59,12 @@ argument_specs:
             default is every lost key in C(keyops_keys).
         type: raw
       keyops_request_key_ids:
-        description: Request these archived keys, whether or not they are lost.
+        description: Request these archived keys of C(keyops_key_owner), whether or not they are lost.
         type: list
         elements: str
         default: []
       keyops_request_keys:
-        description: Request these keys, each with C(key_id), its destination C(key), and the C(pin) of its token.
+        description: Request these keys of C(keyops_key_owner), each with C(key_id), its destination C(key), and the C(pin) of its token.
         type: list
         elements: dict
         default: []

@@ -6,10 +6,14 @@
 
 from __future__ import annotations
 
+import json
+import re
+import shlex
 import shutil
 from pathlib import Path
 
 import pytest
+from ansible.parsing.splitter import parse_kv
 from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -22,6 +26,7 @@ class Site:
 
     def __init__(self, simulation):
         self.world = simulation.world
+        self.ledger = simulation.ledger
         self.office = self.world.office
         self.host = self.world.add_host()
         self.key = self.host.keys_dir / "mail.key"
@@ -57,6 +62,14 @@ class Site:
 
     def list_inbox(self):
         return sorted(self.office.inbox.iterdir())
+
+
+def parse_options(options):
+    """Return the variables that Ansible reads from these ``-e`` options of a shell command."""
+    variables = {}
+    for value in shlex.split(options)[1::2]:
+        variables.update(json.loads(value) if value.startswith("{") else parse_kv(value))
+    return variables
 
 
 @pytest.fixture(name="site")
@@ -166,11 +179,57 @@ def test_other_letters_and_replies_are_left_for_the_playbook_agents(site):
     site.run("agents")
 
 
-@pytest.mark.full
-def test_several_open_requests_need_an_id(site):
-    site.run("request")
-    site.run("request", keyops_reason="another reason")
+@pytest.mark.system
+def test_each_owners_key_is_recovered_with_the_printed_command(site):
+    berta_key = site.key.with_name("berta.key")
+    item = {"key": str(berta_key), "usage": "key_agreement", "algorithm": "ec-p256", "key_owner": "berta@example.com"}
+    site.host.variables["keyops_keys"].append(item)
+    site.fail("provision", "lost")
+    berta_key.unlink()
+
+    printed = re.findall(r"lifecycle\.recover ([^\"\n]*)", site.run("request").screen)
+    site.fail("recover", "1 key(s) of 'berta@example.com', reason 'a test'")
+    site.answer(6)
+    for options in printed:
+        site.run("recover", **parse_options(options))
+    assert site.key.exists() and berta_key.exists()
+
+
+@pytest.mark.system
+def test_a_second_request_needs_an_id_and_closes_without_approvals(site):
+    unwanted_id = re.search(r"keyops_request_id=(\w+)", site.run("request", keyops_reason="disk").screen)[1]
+    unwanted_letters = site.list_letters()
+    wanted_id = re.search(r"keyops_request_id=(\w+)", site.run("request", keyops_reason="disk failed").screen)[1]
     site.fail("recover", "host1 has 2 open recovery requests. Set keyops_request_id")
+    site.fail("recover", f"{unwanted_id} (1 key(s) of 'host1', reason 'disk', until")
+    for agent, letter in site.list_letters():
+        if (agent, letter) not in unwanted_letters:
+            site.office.answer(agent, letter)
+    site.run("recover", keyops_request_id=wanted_id)
+    assert site.list_letters() == unwanted_letters
+
+    site.run("recover", keyops_request_id=unwanted_id)
+    assert not site.list_letters() and not drill.read_status_file(site.world)["requests"]
+    assert "Nothing to recover" in site.run("recover").screen
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("owner", ["berta@example.com", "Berta O'Neil"])
+def test_a_stolen_key_is_requested_with_the_printed_options(site, owner):
+    key = site.key.with_name("berta.key")
+    item = {"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256", "key_owner": owner}
+    site.host.variables["keyops_keys"] = [item]
+    site.run("provision")
+    key_id = site.ledger.observe().find_key(str(key)).key_id
+    report = site.world.desk / "report.txt"
+    site.run("compromise", keyops_compromised_keys=[key_id], keyops_compromise_report=str(report))
+
+    options = re.search(r"run the playbook request with (.*)\.$", report.read_text(), re.MULTILINE)[1]
+    site.run("request", **parse_options(options))
+
+    refusal = site.play("request", keyops_request_key_ids=key_id).message
+    options = re.search(r"Request it with (.*?), or set", refusal)[1]
+    assert parse_options(options) == {"keyops_key_owner": owner}
 
 
 @pytest.mark.full
