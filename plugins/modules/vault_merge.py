@@ -15,13 +15,16 @@ description:
   - Agents whose machines cannot reach the vault work with a copy of its file. This module adds the statements that they
     signed there, such as handovers, approvals and proofs, to the vault. The vault can remain in use in the meantime.
   - The copy may also be a deposit from which an escrow agency has released keys.
-  - After a restore from backup, merging a newer copy restores holds and destruction marks.
+  - After a restore from backup, merging a newer copy restores holds and destruction marks. Its bans, freezes,
+    departures, host states and revocation notes are unsigned, and are restored only together with O(accept_rollback),
+    or with O(accept_new_vault) if the copy has another event log. Otherwise RV(left) reports them.
   - A handover or takeover is skipped with a warning if it names a revision of a record that the vault lacks, or that
     differs there. The agents then repeat their steps.
   - Events that exist only in the copy are stored unchanged, separately from the vault's own log. One new event records
     the merge.
   - A statement is accepted only if it is signed by an agent who is named in an archive record or in O(recovery_groups),
-    so the copy can travel over an untrusted channel. Existing objects in the vault are not changed.
+    so the copy can travel over an untrusted channel if nothing is accepted with it. Existing objects in the vault are
+    not changed.
 options:
   copy:
     description: Path of the copy on the controller, a SQLite vault. Required unless something is accepted.
@@ -37,7 +40,8 @@ options:
   accept_rollback:
     description:
       - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the lost
-        events, so keys can be destroyed again. Before you use it, merge a newer copy or place the lost holds again.
+        events, so keys can be destroyed again. Give a newer copy with it, or place the lost holds again.
+      - It also vouches for O(copy), whose bans become permanent. Do not combine it with a copy that others have had.
     type: str
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups

@@ -31,6 +31,10 @@ REPLACEMENTS = "approvals/replacement/"
 SUCCESSIONS = "approvals/succession/"
 AGENT_STATES = "freezes/agent/"
 HANDOVER_STATES = "freezes/successor/"
+BANS = "freezes/ban/"
+HOST_STATES = "freezes/host/"
+OWNER_STATES = "freezes/owner/"
+DISK_SLOTS = "freezes/disk/"
 ALARMS = "freezes/alarm/"
 DEPARTED_KEYS = "freezes/departed/"
 KEY_OWNERS = "signing/owner/"
@@ -205,12 +209,12 @@ def freeze(key_id: str, number: int) -> str:
 
 def ban(key_id: str) -> str:
     """Return the vault path of the object that marks a key as compromised."""
-    return f"freezes/ban/{key_id}"
+    return f"{BANS}{key_id}"
 
 
 def host_state(host_digest: str, number: int) -> str:
     """Return the vault path of an object that marks a host as compromised, retired or rebuilt."""
-    return f"freezes/host/{host_digest}/{number}"
+    return f"{HOST_STATES}{host_digest}/{number}"
 
 
 def alarm(key_id: str) -> str:
@@ -235,6 +239,7 @@ def agent_state(agent_id: str, number: int) -> str:
 KNOWN_CERTIFICATES = "signing/certificate/"
 REPLACED_KEYS = "signing/replaced/"
 REVOKED = "signing/revoked/"
+REPORTED_REVOCATIONS = "signing/reported/"
 #: The prefix of the objects that record, by host, the keys that provisioning manages and their certificate files.
 MANAGED_KEYS = "signing/managed/"
 
@@ -256,7 +261,7 @@ def revocation(certificate_digest: str) -> str:
 
 def reported_revocation(certificate_digest: str) -> str:
     """Return the vault path of the note that an issuer has reported a certificate as revoked."""
-    return f"signing/reported/{certificate_digest}"
+    return REPORTED_REVOCATIONS + certificate_digest
 
 
 def managed_key(host_digest: str, name: str) -> str:
@@ -309,12 +314,12 @@ def token_user(key_id: str, number: int) -> str:
 
 def owner_state(owner_digest: str, number: int) -> str:
     """Return the vault path of a report that a key owner has left or returned."""
-    return f"freezes/owner/{owner_digest}/{number}"
+    return f"{OWNER_STATES}{owner_digest}/{number}"
 
 
 def owner_journal(name: str, number: int) -> str:
     """Return the vault path of a note in a journal about the key owners who have left."""
-    return f"freezes/owner/{name}{number:012d}"
+    return f"{OWNER_STATES}{name}{number:012d}"
 
 
 def departed_key(key_id: str) -> str:
@@ -324,7 +329,7 @@ def departed_key(key_id: str) -> str:
 
 def disk_slots(host_digest: str, number: int) -> str:
     """Return the vault path of a note in the journal of a host's LUKS keyslots."""
-    return f"freezes/disk/{host_digest[:32]}{number:012d}"
+    return f"{DISK_SLOTS}{host_digest[:32]}{number:012d}"
 
 
 def observed_ca(ca_digest: str, number: int) -> str:

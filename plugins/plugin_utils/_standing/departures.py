@@ -35,9 +35,16 @@ def read_states(vault: Vault, owners: Iterable[str]) -> dict[str, str]:
     reports = numbered.read_last(vault, _build_state_path, {normalize(owner) for owner in owners})
     states = {}
     for owner, content in reports.items():
-        report = notes.load(content, _STATE_FORMAT, ("key_owner", "state", "reason"))
-        states[owner] = RETURNED if report and report["state"] == RETURNED else LEFT
+        _name, states[owner] = parse_report(content)
     return states
+
+
+def parse_report(content: bytes) -> tuple[str, str]:
+    """Return the owner and the state in a stored report. A damaged report has no name, and counts as a departure."""
+    report = notes.load(content, _STATE_FORMAT, ("key_owner", "state", "reason"))
+    if report is None:
+        return "", LEFT
+    return report["key_owner"], RETURNED if report["state"] == RETURNED else LEFT
 
 
 def find_owners(vault: Vault | None, owners: Iterable[str]) -> frozenset[str]:

@@ -90,6 +90,12 @@ def _parse(content: bytes) -> HostState:
     return HostState(note["state"], note["reason"], note["created"])
 
 
+def parse_report(content: bytes) -> tuple[str, str]:
+    """Return the host and the state in a stored report. A damaged report has no name."""
+    note = notes.load(content, _FORMAT, _MEMBERS)
+    return note["host"] if note else "", _parse(content).state
+
+
 def add(vault: Vault, host: str, state: str, reason: str) -> None:
     """Record in the vault that a host is now compromised, retired or rebuilt."""
     content = notes.dump(_FORMAT, host=host, state=state, reason=reason)

@@ -11,6 +11,9 @@ content of statements, as always.
 
 The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py), and
 so are its notes about requests for disk keys.
+
+Bans, freezes and other notes about incidents are unsigned (see lost_incidents.py). They are restored only if the same
+call accepts a rollback, by which the operator vouches for the copy. Otherwise they are named, and left to do.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ from itertools import chain, islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_merge as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -32,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import diverged_handovers, merged_history
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import lost_incidents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -40,13 +45,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 #: Values that show that the operator mistook a reason option for a switch.
 _SWITCH_VALUES = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
-_AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
+_AFTER_ROLLBACK = (
+    "Approved destructions can be carried out again: compare decisions and holds in the status first. Repeat each run "
+    "of compromise and retire_host since the backup, unless a newer copy has restored its result."
+)
 #: The vault prefixes under which agents store their signed statements.
 _STATEMENT_PREFIXES = (paths.APPROVALS, paths.UNFREEZE_APPROVALS)
 #: The number of statements in memory at once. Some have half a megabyte.
 _PAGE_SIZE = 8
-#: These objects need no merging, because the next run of the playbook agents writes them again.
-_REGENERATED_PREFIXES = (paths.AGENT_STATES, paths.HANDOVER_STATES, paths.ALARMS)
+#: The number of lost notes that a message names. The summary names all.
+_MAX_NAMED_LOSSES = 5
 
 
 @dataclass
@@ -101,11 +109,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("copy: is not an absolute path")
 
     result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
+    restoration_steps: list[str] = []
     if copy_path:
         with rename_option_in_errors("copy"):
             copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, may_create=False)
         with copy:
             result = _merge_copy(task, copy)
+            restoration_steps = _restore_incidents(task, copy, {} if result["rejected"] else reasons, result)
 
     if result["rejected"]:
         reasons = {}
@@ -117,7 +127,56 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
-    return {**result, "left": _list_remaining_steps(result["rejected"])}
+    return {**result, "left": _list_remaining_steps(result["rejected"]) + restoration_steps}
+
+
+def _restore_incidents(
+    task: ControllerTask[protocol.Options], copy: Vault, reasons: Mapping[str, str], result: protocol.Result
+) -> list[str]:
+    """Restore the notes about incidents if the operator vouches for the copy, and name each of them in ``result``.
+
+    Return the steps that are left.
+    """
+    losses = lost_incidents.find(copy, task.vault)
+    if not losses:
+        return []
+
+    # A rollback does not explain a copy with another log, which may be a different vault's file given by mistake.
+    first_event = [paths.event(1)]
+    is_same_log = copy.read(first_event) == task.vault.read(first_event)
+    option = acceptances.ROLLBACK if is_same_log else acceptances.NEW_VAULT
+    is_trusted = option in reasons
+
+    descriptions = [loss.description for loss in losses]
+    if is_trusted:
+        if not task.check_mode:
+            detail = f"restored {len(losses)} note(s) about incidents from a copy: {reasons[option]}"
+            task.log.write("merge", "success", [("", description) for description in descriptions], detail)
+            lost_incidents.restore(copy, task.vault, losses)
+        label = "Would be restored" if task.check_mode else "Restored"
+        result["changed"] = True
+        result["summary"] += [f"{label}: {description}" for description in descriptions]
+        return []
+
+    result["summary"] += [f"NOT restored: {description}" for description in descriptions]
+    message = _explain_losses(losses, option)
+    if any(loss.is_unsafe for loss in losses):
+        return [message]
+    result["warnings"].append(message)
+    return []
+
+
+def _explain_losses(losses: Sequence[lost_incidents.Loss], option: str) -> str:
+    """Return the message about notes that were not restored. ``option`` is the one that vouches for the copy."""
+    examples = join_first([loss.description for loss in losses], _MAX_NAMED_LOSSES)
+    variable = f"keyops_{option}"
+    restore = offer(f"repeat this command with -e {variable}=REASON", "repeat", **{variable: "REASON"})
+    origin = "this vault's newer file" if option == acceptances.ROLLBACK else "the vault that this one replaces"
+    return (
+        f"{len(losses)} note(s) about incidents are only in the copy, and were not restored: {examples}. They are "
+        f"unsigned, and a ban is permanent. If the copy is {origin} and has stayed in your custody, {restore}. "
+        "Otherwise find out who changed the copy, and repeat only the runs that your own records confirm."
+    )
 
 
 def _list_remaining_steps(rejected: Sequence[str]) -> list[str]:
@@ -286,18 +345,17 @@ def _list_warnings(
     if write_offs:
         yield f"{len(write_offs)} write-off(s) are only in the copy and are not merged; run the playbook status"
 
-    only_in_copy = _list_records_and_freezes(copy) - _list_records_and_freezes(vault)
-    unmerged = sorted(path for path in only_in_copy if not path.startswith(_REGENERATED_PREFIXES))
+    unmerged = sorted(_list_records_and_disk_checks(copy) - _list_records_and_disk_checks(vault))
     if unmerged:
         yield (
-            f"{len(unmerged)} record(s) or freeze(s) are only in the copy and are not merged, such as {unmerged[0]}; "
-            "keep the copy, and run the playbooks archive and audit"
+            f"{len(unmerged)} record(s) or disk check(s) are only in the copy and are not merged, such as "
+            f"{unmerged[0]}; keep the copy, and run the playbooks archive and audit"
         )
 
 
-def _list_records_and_freezes(vault: Vault) -> set[str]:
-    """Return the vault paths of all archive records, and of all freezes (blocks on the recovery of a key)."""
-    return set(vault.list(paths.RECORDS) + vault.list(paths.FREEZES))
+def _list_records_and_disk_checks(vault: Vault) -> set[str]:
+    """Return the vault paths of all archive records, and of all notes about tested LUKS keyslots."""
+    return set(vault.list(paths.RECORDS) + vault.list(paths.DISK_SLOTS))
 
 
 def _get_series_prefix(path: str) -> str:

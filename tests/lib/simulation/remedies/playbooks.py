@@ -14,7 +14,7 @@ from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
-from simulation.steps import agents, keys, retention
+from simulation.steps import agents, events, keys, retention
 from simulation.token_reader import TokenObject
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
@@ -53,8 +53,7 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
 def _merge_newer_vault(simulation: Simulation) -> None:
     """Merge the file that a backup has replaced, if there is one."""
     for newer in simulation.notes.get("newer vaults", [])[-1:]:
-        if simulation.run(Run("merge", {"keyops_vault_copy": str(newer.path)})).succeeded:
-            simulation.ledger.told.holds.update(newer.told.holds)
+        events.merge_newer_vault(simulation, newer)
 
 
 @action

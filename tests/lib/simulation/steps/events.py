@@ -191,7 +191,20 @@ def accept_rollback(simulation: Simulation, choices: Choices) -> None:
     merges = choices.flag("merge", 0.6)
     manner = Manner.choose(choices)
     newer = simulation.notes["newer vaults"][-1]
-    if merges and simulation.run(Run("merge", {"keyops_vault_copy": str(newer.path)})).succeeded:
-        simulation.ledger.told.holds.update(newer.told.holds)
+    if merges:
+        merge_newer_vault(simulation, newer)
     if simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"}), manner).succeeded:
         simulation.notes["rollbacks"] = []
+
+
+def merge_newer_vault(simulation: Simulation, newer: VaultCopy) -> None:
+    """Merge the file that a backup has replaced, and vouch for it if the run asks for that."""
+    variables = {"keyops_vault_copy": str(newer.path)}
+    outcome = simulation.run(Run("merge", variables))
+    requests = [remedy for remedy in outcome.remedies if remedy["action"] == "repeat"]
+    if requests and not outcome.succeeded:
+        reasons = {name: "disk failure" for name in requests[0] if name.startswith("keyops_")}
+        outcome = simulation.run(Run("merge", {**variables, **reasons}))
+    if outcome.succeeded:
+        simulation.ledger.told.holds.update(newer.told.holds)
+        simulation.ledger.told.stolen.update(newer.told.stolen)

@@ -1,0 +1,184 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""vault_merge restores notes about incidents from a copy that the operator vouches for, and otherwise names them."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from pathlib import Path
+
+import pytest
+from rotation.removal_site import Site
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+    alarms,
+    bans,
+    departures,
+    host_states,
+    key_notes,
+    reported_revocations,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+DIGEST = "1" * 64
+OWNER = "berta@example.com"
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Site:
+    site = Site(tmp_path)
+    site.declare()
+    site.provision()
+    return site
+
+
+@pytest.fixture
+def copy(site, tmp_path) -> str:
+    return str(shutil.copy(site.firm.path, tmp_path / "newer.db"))
+
+
+@contextlib.contextmanager
+def editing(path):
+    with open_vault({"path": str(path)}) as vault:
+        yield vault
+
+
+def merge(site, copy, **options):
+    return site.firm.controller.run("vault_merge", copy=copy, recovery_groups=site.firm.groups(), **options)
+
+
+RESTRICTIONS = {
+    f"ban of key {DIGEST}": (
+        lambda vault: bans.add(vault, {DIGEST: ""}, "stolen"),
+        lambda vault: bans.find(vault, [DIGEST]),
+    ),
+    f"freeze of key {DIGEST}": (
+        lambda vault: freezes.freeze(vault, DIGEST, "it signs"),
+        lambda vault: freezes.find_frozen(vault, [DIGEST]),
+    ),
+    f"revocation of certificate {DIGEST}": (
+        lambda vault: key_notes.add_revocations(vault, {DIGEST: "issuer"}),
+        lambda vault: key_notes.find_revoked(vault, [DIGEST]),
+    ),
+    "host web1 (compromised)": (
+        lambda vault: host_states.add(vault, "web1", host_states.COMPROMISED, "intrusion"),
+        lambda vault: host_states.read(vault, "web1").is_compromised,
+    ),
+    "host web1 (retired)": (
+        lambda vault: host_states.add(vault, "web1", host_states.RETIRED, "replaced"),
+        lambda vault: host_states.read(vault, "web1").is_out_of_service,
+    ),
+    f"owner {OWNER} (left)": (
+        lambda vault: departures.add_state(vault, OWNER, departures.LEFT, "resigned"),
+        lambda vault: departures.find_owners(vault, [OWNER]),
+    ),
+}
+
+
+@pytest.mark.parametrize("description", RESTRICTIONS)
+def test_a_restriction_is_left_to_do_until_the_operator_vouches_for_the_copy(site, copy, description):
+    add, applies = RESTRICTIONS[description]
+    with editing(copy) as vault:
+        add(vault)
+
+    (step,) = merge(site, copy)["left"]
+    assert description in step and "-e keyops_accept_rollback=REASON" in step
+    predicted = merge(site, copy, accept_rollback="disk failure", check_mode=True)
+    assert predicted["changed"] and f"Would be restored: {description}" in predicted["summary"]
+    with site.open_vault() as vault:
+        assert not applies(vault)
+
+    restored = merge(site, copy, accept_rollback="disk failure")
+    assert restored["changed"] and not restored["left"] and f"Restored: {description}" in restored["summary"]
+    with site.open_vault() as vault:
+        assert applies(vault)
+        assert event_log.verify(vault).events[-1].keys == (("", description),)
+    repeated = merge(site, copy)
+    assert not repeated["changed"] and not repeated["left"] and not repeated["warnings"]
+
+
+@pytest.mark.parametrize("description", RESTRICTIONS)
+def test_a_restriction_that_the_operator_has_repeated_is_not_lost(site, copy, description):
+    add, _applies = RESTRICTIONS[description]
+    for path in (copy, site.firm.path):
+        with editing(path) as vault:
+            add(vault)
+    assert merge(site, copy)["left"] == []
+
+
+def test_notes_that_forbid_nothing_by_themselves_only_cause_a_warning(site, copy):
+    with editing(copy) as vault:
+        alarms.add_logged(vault, {DIGEST: "it signs"})
+        departures.add_keys(vault, OWNER, [DIGEST])
+        reported_revocations.record(vault, [DIGEST])
+    result = merge(site, copy)
+    assert result["left"] == [] and result["warnings"][0].startswith("3 note(s) about incidents")
+    merge(site, copy, accept_rollback="disk failure")
+    assert merge(site, copy)["warnings"] == []
+
+
+@pytest.mark.parametrize(
+    ("in_copy", "since_restore", "expected"),
+    [
+        (["compromised", "rebuilt"], [], "rebuilt"),
+        (["compromised", "rebuilt"], ["compromised"], "compromised"),
+        (["compromised"], ["compromised", "rebuilt"], "rebuilt"),
+        (["compromised"], ["retired", "rebuilt"], "compromised"),
+    ],
+)
+def test_later_reports_about_a_host_yield_only_to_a_new_restriction(site, copy, in_copy, since_restore, expected):
+    for path, states in ((copy, in_copy), (site.firm.path, since_restore)):
+        with editing(path) as vault:
+            for state in states:
+                host_states.add(vault, "web1", state, str(path))
+    merge(site, copy, accept_rollback="disk failure")
+    with site.open_vault() as vault:
+        assert host_states.read(vault, "web1").state == expected
+    assert not merge(site, copy, accept_rollback="disk failure")["changed"]
+
+
+def test_freezes_keep_their_bytes_unless_their_number_is_taken(site, copy):
+    other = "2" * 64
+    with editing(copy) as vault:
+        freezes.freeze(vault, DIGEST, "first")
+        freezes.freeze(vault, other, "first")
+        original = freezes.read_contents(vault, [DIGEST])
+    with site.open_vault() as vault:
+        freezes.freeze(vault, other, "later", ["other evidence"])
+    merge(site, copy, accept_rollback="disk failure")
+    with site.open_vault() as vault:
+        assert freezes.read_contents(vault, [DIGEST]) == original
+        assert freezes.freeze(vault, other, "first").number == 2
+
+
+def test_an_unfinished_departure_stays_unfinished(site, copy):
+    with editing(copy) as vault:
+        departures.set_unfinished(vault, OWNER, True)
+        departures.add_state(vault, OWNER, departures.LEFT, "resigned")
+    merge(site, copy, accept_rollback="disk failure")
+    with site.open_vault() as vault:
+        assert departures.list_unfinished(vault) == [OWNER]
+
+
+def test_a_copy_with_a_forged_statement_restores_nothing(site, copy):
+    with editing(copy) as vault:
+        bans.add(vault, {DIGEST: ""}, "stolen")
+        vault.create({f"approvals/handover/{DIGEST}/{DIGEST}/1": b"{}"})
+    assert len(merge(site, copy, accept_rollback="disk failure")["left"]) == 2
+    with site.open_vault() as vault:
+        assert not bans.list_all(vault)
+
+
+def test_a_rollback_does_not_vouch_for_the_file_of_another_vault(site, tmp_path):
+    other = str(tmp_path / "other.db")
+    site.firm.controller.run("vault_merge", vault={"path": other}, accept_new_vault="a test")
+    with editing(other) as vault:
+        bans.add(vault, {DIGEST: ""}, "stolen")
+    (step,) = merge(site, other, accept_rollback="disk failure")["left"]
+    assert "-e keyops_accept_new_vault=REASON" in step
+    assert f"Restored: ban of key {DIGEST}" in merge(site, other, accept_new_vault="vault lost")["summary"]
