@@ -175,9 +175,15 @@ def decide(spec: KeySpec, existing: ExistingKey | None, store: GeneratingStore, 
 
 def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) -> KeyExists:
     """Return the error for an existing key that differs from its options, and may not be replaced."""
+    correction = "Change the options or the path"
+    if existing.usage not in (None, spec.usage):
+        correction = (
+            f"To use this key, give its item usage: {existing.usage}, or a purpose with that usage. "
+            "For a new key, change the path"
+        )
     message = (
         f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
-        f"{offer('Change the options or the path', 'correct')}; regenerate: never keeps it as it is, "
+        f"{offer(correction, 'correct')}; regenerate: never keeps it as it is, "
         "partial_idempotence and full_idempotence replace it"
     )
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:

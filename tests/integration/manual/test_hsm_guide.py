@@ -30,6 +30,8 @@ from simulation.player.runs import Outcome, Run
 
 pytestmark = [pytest.mark.full, pytest.mark.needs("softhsm2")]
 
+MOVE = "Move a decryption key from a file"
+
 
 class Reader:
     """An operator who follows the page on the host ``app1``.
@@ -111,9 +113,58 @@ def _reader():
 def test_the_page_from_top_to_bottom(reader: Reader) -> None:
     _generate_first_key(reader)
     _serve_and_rotate(reader)
-    _move_decryption_key(reader)
+    _move_certified_key(reader)
     _replace_hsm(reader)
     _add_second_host(reader)
+
+
+def test_the_key_of_the_readme_moves_before_it_has_a_certificate(reader: Reader) -> None:
+    _generate_first_key(reader)
+    _declare_key_of_readme(reader)
+    assert reader.play(Run("provision")).succeeded
+
+    _recover_into_token(reader)
+    _remove_key_file(reader)
+
+    assert not reader.play(Run("provision")).changed
+
+
+def test_a_wrong_usage_in_the_moved_item_loses_no_key(reader: Reader) -> None:
+    _generate_first_key(reader)
+    _declare_key_of_readme(reader)
+    assert reader.play(Run("provision")).succeeded
+    _recover_into_token(reader)
+    item = reader.host.items["mail"]
+    del item["purpose"], item["names"]
+    item["usage"] = "key_agreement"
+
+    outcome = reader.play(Run("provision"))
+
+    assert not outcome.succeeded
+    assert "Error class: KeyExists" in outcome.screen
+    assert outcome.message.index("give its item usage: key_transport") < outcome.message.index("regenerate")
+    item["usage"] = "key_transport"
+    assert reader.play(Run("provision")).succeeded
+
+    # The failed run has removed the file, so only the archive can bring the key back.
+    reader.remove_token()
+    assert not reader.play(Run("provision")).succeeded
+    reader.follow("Replace a broken HSM", 1)
+    assert reader.read_keys()["mail"] == reader.values["KEY_ID"]
+
+
+@pytest.mark.parametrize("options", [{}, {"usage": "signature"}])
+def test_the_file_stays_if_the_vault_has_lost_its_archive(reader: Reader, options: dict[str, str]) -> None:
+    _generate_first_key(reader)
+    _declare_key_of_readme(reader)
+    assert reader.play(Run("provision")).succeeded
+    _recover_into_token(reader)
+    reader.host.items["file"].update(options)
+    shutil.rmtree(reader.world.vault_path.parent)
+
+    assert not reader.play(Run("provision")).succeeded
+
+    assert (reader.host.keys_dir / "mail.key").exists()
 
 
 def _generate_first_key(reader: Reader) -> None:
@@ -144,23 +195,40 @@ def _serve_and_rotate(reader: Reader) -> None:
     assert [found.label for found in reader.token.read_objects() if found.kind == "certificate"] == ["www"]
 
 
-def _move_decryption_key(reader: Reader) -> None:
-    section = "Move a decryption key from a file"
-    (on_token,), (absent,) = reader.read_yaml(section)
-    reader.host.items["mail"] = {"key": absent["key"], "usage": on_token["usage"], "request": on_token["request"]}
+def _move_certified_key(reader: Reader) -> None:
+    item = _declare_key_of_readme(reader)
+    del item["issuer"]  # The fleet's CA takes the place of the one to which the reader sends the CSR.
     assert reader.play(Run("provision")).succeeded
     certificate = (reader.host.keys_dir / "mail.pem").read_bytes()
 
-    (script,) = reader.read_blocks(section, "sh")
+    _recover_into_token(reader)
+    _remove_key_file(reader)
+
+    assert (reader.host.keys_dir / "mail.pem").read_bytes() == certificate
+
+
+def _declare_key_of_readme(reader: Reader) -> dict:
+    text, _shared = tutorial.read_blocks("README.md", "An archived key", "yaml")
+    (item,) = yaml.safe_load(text.replace("/etc/keyops", str(reader.host.keys_dir)))
+    reader.host.items["mail"] = item
+    return item
+
+
+def _recover_into_token(reader: Reader) -> None:
+    """Recover the key, and declare the page's two items."""
+    (on_token,), (absent,) = reader.read_yaml(MOVE)
+    (script,) = reader.read_blocks(MOVE, "sh")
     reader.values["KEY_ID"] = subprocess.check_output(["sh", "-c", script], text=True).split()[0]
     reader.host.items["mail"] = on_token
-    reader.follow(section)
+    reader.follow(MOVE)
     reader.host.items["file"] = absent
-    reader.follow(section, 1)
+
+
+def _remove_key_file(reader: Reader) -> None:
+    reader.follow(MOVE, 1)
 
     assert reader.read_keys()["mail"] == reader.values["KEY_ID"]
-    assert not Path(absent["key"]).exists()
-    assert (reader.host.keys_dir / "mail.pem").read_bytes() == certificate
+    assert not (reader.host.keys_dir / "mail.key").exists()
 
 
 def _replace_hsm(reader: Reader) -> None:
