@@ -39,11 +39,13 @@ class CertificatePlan:
         archived: The DER certificates in the key's archive records, newest first.
         files: Each file to write, with the existing file that it replaces, or None.
         bundled: The newest certificate and its chain, if they go into the key's own file.
+        restored_path: The missing file that gets the newest certificate and its chain, unless it is the key's own.
     """
 
     archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
     bundled: tuple[bytes, ...] = field(default=(), repr=False)
+    restored_path: str | None = None
 
     @property
     def digests(self) -> list[str]:
@@ -156,6 +158,7 @@ def _plan_files_for_key(
     if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
         chain = chains.complete(archived[0])
         files.append(_build_certificate_file(item, certificate_path, chain, None, new_directory))
+        return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
     return CertificatePlan(archived, tuple(files))
 
 
@@ -204,6 +207,25 @@ def read_installed(items: Sequence[KeyItem]) -> dict[str, str]:
             continue  # the status keeps reporting that no run has seen this certificate
         installed[item["key_id"]] = archived_certificates.encode_pem(certificates).decode()
     return installed
+
+
+def list_missing_chains(
+    certificates: Mapping[str, CertificatePlan], written_keys: Mapping[str, str], chains: ChainFinder
+) -> list[str]:
+    """Return a warning for each certificate that is restored without a chain that it may need.
+
+    Args:
+        written_keys: The location of each key that this run writes, by key ID.
+    """
+    warnings = []
+    for key_id, plan in certificates.items():
+        path = written_keys.get(key_id) if plan.bundled else plan.restored_path
+        if path is None:
+            continue
+        warning = chains.explain_missing_chain(plan.archived[0], path)
+        if warning:
+            warnings.append(warning)
+    return warnings
 
 
 def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:

@@ -5,19 +5,23 @@
 
 The sources are the host's issuers, its declared certificate files and the backups of replaced certificates. A source
 is used only if it has the unexpired certificate that has issued the recovered one. Roots are left out.
+A certificate that stays alone gets a warning, unless it is self-signed or a root in the sources has issued it.
 """
 
 from __future__ import annotations
 
 import glob
+import itertools
 import os
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files, kept_chains
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import ChainSources
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -43,10 +47,32 @@ class ChainFinder:
                 return chain
         return [leaf]
 
+    def explain_missing_chain(self, leaf: bytes, path: str) -> str | None:
+        """Return the warning for a DER certificate that is restored to ``path``, if it may lack a chain."""
+        description = describe.describe_certificate(certificate_reading.read_der(leaf, path))
+        if description["self_signed"] or self._has_known_issuer(leaf):
+            return None
+
+        remedy = offer("add its certificate and chain to this file, after the leaf", "update_chain", path=path)
+        return (
+            f"{path}: the certificate is restored without a chain, because the certificate of its issuer "
+            f"{description['issuer']} was not found. Unless the issuer is a root, {remedy}, and reload its services"
+        )
+
+    def _has_known_issuer(self, leaf: bytes) -> bool:
+        """Return whether a root or an intermediate CA in the sources has issued a DER certificate."""
+        authorities = [facts.der for facts in itertools.chain(*self._certificates) if facts.is_authority]
+        return len(kept_chains.complete_chain([leaf], authorities)) > 1
+
+    @cached_property
+    def _certificates(self) -> list[Sequence[CertificateFacts]]:
+        """The certificates of each source."""
+        return list(self._read_sources())
+
     @cached_property
     def _chains(self) -> list[tuple[bytes, ...]]:
         """The distinct sequences of intermediate CA certificates in the sources."""
-        chains = [tuple(facts.der for facts in found if _is_intermediate(facts)) for found in self._read_sources()]
+        chains = [tuple(facts.der for facts in found if _is_intermediate(facts)) for found in self._certificates]
         return list(dict.fromkeys(chains))
 
     def _read_sources(self) -> Iterator[Sequence[CertificateFacts]]:

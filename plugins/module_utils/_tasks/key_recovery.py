@@ -183,6 +183,8 @@ def _recover(
             safe_files.create_private_directory(new_directory)
         warnings = _install(to_write, recovered, certificates, relay)
         recovered_certificates.write(certificates)
+        written_keys = {target.key_id: target.options["key"] for target in to_write}
+        warnings += recovered_certificates.list_missing_chains(certificates, written_keys, chains)
 
     recovered_ids = {target.key_id for target in targets} - set(refused)
     unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], recovered_ids)

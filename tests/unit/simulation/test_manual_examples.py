@@ -5,6 +5,7 @@
 """The examples of the README and of the pages on TLS and the CA, read from the pages and run with a simulated nginx."""
 
 import os
+import shutil
 from pathlib import Path
 from unittest import mock
 
@@ -43,10 +44,10 @@ class Reader:
         self.hosts[name] = {"keyops_state_dir": state, "simulated_services": str(self.manager.directory)}
         self.hosts[name].update(self.load(text))
 
-    def run(self, playbook):
+    def run(self, playbook, **variables):
         site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts)
         with mock.patch.dict(os.environ, self.world.build_environment()):
-            outcome = playbooks.play(site, Run(playbook))
+            outcome = playbooks.play(site, Run(playbook, variables))
         assert outcome.succeeded, outcome.message
         return outcome
 
@@ -117,3 +118,32 @@ def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
 
     reader.verify_site(reader.etc / "keyops/ca/root.pem")
     assert not reader.run("provision").changed
+
+
+def test_a_restored_host_is_told_to_add_the_chain_of_a_ca_on_another_host(reader):
+    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
+    issuer, _web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
+    office = reader.world.office
+    reader.shared = reader.load(issuer)
+    reader.shared["keyops_vault"] = {"path": str(reader.world.vault_path)}
+    reader.shared["keyops_recovery_groups"] = office.build_groups()
+    reader.write_host("ca1", ca_keys)
+    reader.write_host("mail1", "keyops_keys: [{key: /etc/mail/a.key, purpose: smime_encryption, names: [a@b.example]}]")
+    reader.run("provision")
+    certificate = reader.etc / "mail/a.pem"
+    shutil.rmtree(certificate.parent)
+    shutil.rmtree(reader.hosts["mail1"]["keyops_state_dir"])
+
+    reader.run("restore_host", keyops_host="mail1")
+    for agent, letter in office.list_waiting_letters():
+        office.answer(agent, letter)
+    screen = reader.run("restore_host", keyops_host="mail1").screen
+
+    assert f"{certificate}: the certificate is restored without a chain" in screen
+    assert "CN=Example Issuing CA" in screen
+    completed = certificate.read_text() + (reader.etc / "keyops/ca/issuing.pem").read_text()
+    certificate.write_text(completed)
+    assert "WARNING" not in reader.run("provision").screen
+    assert certificate.read_text() == completed
+    trust = ["-no_check_time", "-CAfile", reader.etc / "keyops/ca/root.pem", "-untrusted", certificate]
+    assert openssl("verify", *trust, certificate).endswith(b": OK\n")

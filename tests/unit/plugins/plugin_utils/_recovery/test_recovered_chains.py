@@ -44,6 +44,23 @@ def test_only_the_issuers_own_chain_is_used_and_without_its_root(tmp_path: Path)
     assert complete([], []) == expected
 
 
+def test_a_certificate_gets_a_warning_unless_its_issuer_is_known(tmp_path: Path) -> None:
+    root = authority(tmp_path / "Root")
+    ca = authority(tmp_path / "Issuing", root)
+    csr = create_csr(tmp_path, "mail")
+
+    def explain(certificate: str, sources: list[Path]) -> str | None:
+        finder = ChainFinder({"texts": [], "paths": [str(path) for path in sources]}, str(tmp_path))
+        return finder.explain_missing_chain(read_ders(certificate)[0], "/mail.pem")
+
+    warning = explain(signed_by_openssl(ca, csr), [root.certificate])
+    assert warning.startswith("/mail.pem: the certificate is restored without a chain")
+    assert "CN=Issuing" in warning
+    assert explain(signed_by_openssl(ca, csr), [ca.certificate]) is None
+    assert explain(signed_by_openssl(root, csr), [root.certificate]) is None
+    assert explain(root.certificate.read_text(), []) is None
+
+
 @pytest.mark.parametrize(
     ("location", "on_controller", "on_host"),
     [({}, ["/ca.pem"], []), ({"host": "mail1"}, [], ["/ca.pem"]), ({"host": "ca1"}, [], [])],
@@ -61,7 +78,8 @@ def test_the_inventory_names_the_sources(location: dict, on_controller: list[str
 
 
 @pytest.mark.system
-def test_a_combined_file_is_recovered_with_its_chain(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_chain_known", [True, False])
+def test_a_combined_file_is_recovered_with_its_chain_or_a_warning(tmp_path: Path, is_chain_known: bool) -> None:
     scene = story.create_scene(tmp_path)
     host = scene.machine("mail1")
     key_id = scene.generate(host, usage="key_transport", algorithm="rsa-2048")
@@ -75,9 +93,12 @@ def test_a_combined_file_is_recovered_with_its_chain(tmp_path: Path) -> None:
     key.unlink()
     backups = host.folder / "state" / "certificates"
     backups.mkdir(exist_ok=True)
-    (backups / "backup.pem").write_text(ca.certificate.read_text())
+    chain = ca.certificate.read_text() if is_chain_known else ""
+    (backups / "backup.pem").write_text(chain)
     request_id = scene.ask(host, [key_id])
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request_id, "mail1")
-    scene.recover(host, request_id, key_id, item={"certificate": str(key)})
-    assert read_ders(key.read_text()) == read_ders(issued + ca.certificate.read_text())[:2]
+    result = scene.recover(host, request_id, key_id, item={"certificate": str(key)})
+    assert read_ders(key.read_text()) == read_ders(issued + chain)[:2]
+    has_warning = f"{key}: the certificate is restored without a chain" in " ".join(result.get("warnings", []))
+    assert has_warning is not is_chain_known
