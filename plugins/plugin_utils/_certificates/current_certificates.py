@@ -292,15 +292,15 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     if parsing_problem:
         yield (
             f"{item['certificate']}: it is kept, but not compared with request, because {parsing_problem}. To replace "
-            f"it, run the playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+            f"it and its key, run the playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
         )
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item)):
             yield (
                 f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
-                f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it now: run the "
-                f"playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+                f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it and its key "
+                f"now: run the playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
             )
 
     current_issuer = inspection["issuer_id"]

@@ -29,8 +29,9 @@ def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed
 def explain_kept(path: str, key_id: str) -> str:
     """Return the warning about a placeholder that stays in service."""
     return (
-        f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace it, "
-        f"give the key a purpose in keyops_keys, or run the playbook rotate with -e keyops_rotate_key_ids={key_id}"
+        f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace only "
+        "the certificate, give the key a purpose in keyops_keys, and run the playbook provision. To replace the key "
+        f"too, even with reuse_key, run the playbook rotate with -e keyops_rotate_key_ids={key_id}"
     )
 
 

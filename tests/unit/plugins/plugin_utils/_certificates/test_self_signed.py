@@ -195,12 +195,17 @@ def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, actio
     def run(declared):
         return bench.succeed(action, keys=[declared], issuer=bench.issuer, key_owner="owner")
 
-    assert "is self-signed, and stays in service" in " ".join(run(item)["warnings"])
+    key = Path(item["key"]).read_bytes()
+    warnings = " ".join(run(item)["warnings"])
+    assert "is self-signed, and stays in service" in warnings
+    assert "To replace the key too, even with reuse_key, run the playbook rotate" in warnings
     run(declare_short(bench, "tls_server", issuer="self_signed"))
     assert read(item) == placeholder
 
     assert run(declare_short(bench, "tls_server"))["changed"]
     verify(item, bench.issuer["authority"])
+    if action == "provisioned_keys":
+        assert Path(item["key"]).read_bytes() == key
     assert not run(declare_short(bench, "tls_server"))["changed"]
 
 
