@@ -208,7 +208,7 @@ def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
 
     messages = []
     for name in unknown:
-        remedy = offer("correct its name", "correct")
+        remedy = offer("install it, or correct its name", "correct")
         messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); {remedy}")
     for name in skipped:
         messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")

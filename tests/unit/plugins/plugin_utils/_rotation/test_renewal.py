@@ -615,7 +615,8 @@ def test_an_unknown_service_fails_only_its_key_and_restores_nothing(site):
     site.start(good, bad)
     old_id = read_id(bad)
     result = site.replace(good, {**bad, "reload": ["wbe"]})
-    assert list_outcomes(result) == {"good": "rotated", "bad": "failed"} and "correct its name" in result["msg"]
+    assert list_outcomes(result) == {"good": "rotated", "bad": "failed"}
+    assert "install it, or correct its name" in result["msg"]
     assert read_id(bad) != old_id and not site.roles.down
     assert list_outcomes(site.rotate(good, bad)) == {"bad": "rotated"}
 
