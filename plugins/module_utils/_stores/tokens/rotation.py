@@ -140,7 +140,7 @@ class TokenRotation(RotatingStore):
         private = self._get_pair(rotation, successor.location, successor.facts.key_id).private
         problem = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
         if problem:
-            return f"{problem}. {_offer_recovery(successor)}"
+            return f"{problem}. {_offer_removal(successor)}"
         if rotation.current is None:
             return None
         return self._find_label_obstacle(rotation, rotation.current)
@@ -268,8 +268,18 @@ class TokenRotation(RotatingStore):
         token.read_objects(in_full=True)
 
 
+def _offer_removal(successor: StoredKey) -> str:
+    """Return the remedy for a successor that cannot leave its label. It is not in use, so another can replace it."""
+    text = f"Give {successor.location} an item of its own with state: absent, and run provision"
+    remove = offer(text, "remove_file", path=successor.location)
+    return (
+        f"{remove}; the removal is refused if this is its only usable copy. Then delete that item: the next rotation "
+        "generates another successor"
+    )
+
+
 def _offer_recovery(key: StoredKey) -> str:
-    """Return the remedy for a key that cannot leave its label."""
+    """Return the remedy for a key in use that cannot leave its label."""
     key_id = key.facts.key_id
     text = f"remove the key {key_id[:16]} with state: absent, and recover it with extractable: true"
     recover = offer(text, "recover_extractable", key=key.location, key_id=key_id)

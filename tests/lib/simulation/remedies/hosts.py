@@ -213,7 +213,19 @@ def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         has_other_copy = [copy.key for copy in simulation.state.copies].count(key) > 1
         is_kept = has_other_copy or can_recover(simulation, key.key_id)
         require(is_kept, "7: harmful remedy", f"it removes the only copy of {key.name}: {remedy['text']}")
-    delete_copy(simulation, remedy["path"])
+    if locations.is_on_token(remedy["path"]) and "an item of its own" in remedy["text"]:
+        _remove_with_own_item(simulation, simulation.world.find_host(remedy["from"]), remedy["path"])
+    else:
+        delete_copy(simulation, remedy["path"])
+
+
+def _remove_with_own_item(simulation: Simulation, host: Host, uri: str) -> None:
+    """Have ``provision`` remove a decryption key's successor from a token."""
+    label = locations.read_label(uri)
+    host.declare_kept_token_key(label)
+    host.items[label]["state"] = "absent"
+    simulation.run(Run("provision", limit=host.name))
+    del host.items[label]
 
 
 def delete_copy(simulation: Simulation, location: str) -> None:

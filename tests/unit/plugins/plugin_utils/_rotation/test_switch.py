@@ -441,6 +441,19 @@ def test_a_token_key_that_cannot_be_relabelled_has_an_obstacle(tmp_path):
     assert "cannot be relabelled" in rows[0]["obstacle"] and rows[1]["obstacle"] is None
 
 
+@pytest.mark.system
+def test_a_successor_that_cannot_be_relabelled_is_removed_with_its_own_item(tmp_path):
+    host = token_scene.Host(story.Scene(tmp_path), "mail1", ("ops",))
+    options = {"pin": host.pin, "usage": "key_agreement", "algorithm": "ec-p256", "archive": False}
+    mail, successor = ({"key": host.key(label)["key"], **options} for label in ("mail", "mail.next"))
+    host.machine.run("private_key", keys=key_options([mail], "private_key"))
+    host.machine.run("private_key", keys=key_options([successor], "private_key"))
+
+    (row,) = host.machine.run("key_rotation_info", keys=key_options([mail], "key_rotation"))["results"]
+
+    assert f"Give {successor['key']} an item of its own with state: absent" in row["problem"]
+
+
 def test_each_step_changes_the_fingerprint(estate):
     item = plant(estate)
     fingerprints = [rotation_lock.compute_fingerprint(*locate(estate, item))]
