@@ -10,6 +10,7 @@ import datetime
 from pathlib import Path
 
 from simulation import drill, locations, pki, services
+from simulation.hosts import TOKEN_DECRYPTION_KEY
 from simulation.ledger import Copy, Key
 from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents
@@ -93,11 +94,27 @@ def add_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
     for key in keys:
         declare_copy(simulation, key)
+        if "key" not in remedy:
+            _declare_token_predecessor(simulation, key)
     for copy in simulation.state.copies:
         if copy.path == remedy.get("key") and copy.host.is_out_of_service and not copy.shows_signing:
             _declare(simulation, copy)  # its host is being retired
     if "host" in remedy and locations.is_on_token(remedy["key"]):
         _declare_kept_token_key(simulation, remedy["host"], remedy["key"])
+
+
+def _declare_token_predecessor(simulation: Simulation, key: Key) -> None:
+    """Give an unrecoverable old key on a token its own item, if the item of the key in use has not helped.
+
+    A host archives only those old keys of a shared HSM that it has replaced itself.
+    """
+    copy = find_archivable_copy(simulation, key)
+    if copy is None or not locations.is_on_token(copy.path):
+        return
+    label = locations.read_label(copy.path)
+    is_predecessor = label == f"{TOKEN_DECRYPTION_KEY}.{key.key_id[:16]}"
+    if is_predecessor and incidents.has_seen(simulation, f"{key.name} is unrecoverable on {copy.host.name}"):
+        copy.host.declare_kept_token_key(label)
 
 
 def _declare_kept_token_key(simulation: Simulation, host_name: str, uri: str) -> None:
