@@ -60,7 +60,7 @@
       run_once: true
       when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail if a statement, ban or other restriction was not merged
+    - name: Fail if a statement was not merged
       ansible.builtin.fail:
         msg: "{{ __keyops_merged.left | join(' ') }}"
       when: __keyops_merged.left | length > 0

@@ -17,7 +17,7 @@ description:
   - The copy may also be a deposit from which an escrow agency has released keys.
   - After a restore from backup, merging a newer copy restores holds and destruction marks. Its bans, freezes,
     departures, host states and revocation notes are unsigned, and are restored only together with O(accept_rollback),
-    or with O(accept_new_vault) if the copy has another event log. Otherwise RV(left) reports them.
+    or with O(accept_new_vault) if the copy has another event log. Otherwise a warning names them.
   - A handover or takeover is skipped with a warning if it names a revision of a record that the vault lacks, or that
     differs there. The agents then repeat their steps.
   - Events that exist only in the copy are stored unchanged, separately from the vault's own log. One new event records

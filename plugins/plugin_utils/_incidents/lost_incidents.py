@@ -37,13 +37,11 @@ class Loss:
     Attributes:
         subject: The key ID, certificate digest, host or owner. Empty if a report is damaged.
         objects: The objects that restore it, by their path in the vault.
-        is_unsafe: Whether the vault permits something without it that the copy forbids.
     """
 
     description: str
     subject: str
     objects: Mapping[str, bytes] = field(repr=False)
-    is_unsafe: bool
 
 
 @dataclass(frozen=True)
@@ -52,7 +50,6 @@ class _NoteKind:
 
     prefix: str
     description: str
-    is_unsafe: bool
 
 
 @dataclass(frozen=True)
@@ -72,11 +69,11 @@ class _ReportKind:
 
 
 _NOTE_KINDS = (
-    _NoteKind(paths.BANS, "ban of key", is_unsafe=True),
-    _NoteKind(paths.REVOKED, "revocation of certificate", is_unsafe=True),
-    _NoteKind(paths.REPORTED_REVOCATIONS, "issuer's report of the revocation of certificate", is_unsafe=False),
-    _NoteKind(paths.DEPARTED_KEYS, "departure of the owner of key", is_unsafe=False),
-    _NoteKind(paths.ALARMS, "alarm about key", is_unsafe=False),
+    _NoteKind(paths.BANS, "ban of key"),
+    _NoteKind(paths.REVOKED, "revocation of certificate"),
+    _NoteKind(paths.REPORTED_REVOCATIONS, "issuer's report of the revocation of certificate"),
+    _NoteKind(paths.DEPARTED_KEYS, "departure of the owner of key"),
+    _NoteKind(paths.ALARMS, "alarm about key"),
 )
 _REPORT_KINDS = (
     _ReportKind(paths.HOST_STATES, "host", paths.host_state, host_states.parse_report, host_states.REBUILT),
@@ -134,7 +131,7 @@ def _find_notes(copy: Vault, vault: Vault, kind: _NoteKind) -> list[Loss]:
     losses = []
     for path, content in sorted(missing.items()):
         digest = path.removeprefix(kind.prefix)
-        losses.append(Loss(f"{kind.description} {digest}", digest, {path: content}, kind.is_unsafe))
+        losses.append(Loss(f"{kind.description} {digest}", digest, {path: content}))
     return losses
 
 
@@ -155,7 +152,7 @@ def _find_reports(copy: Vault, vault: Vault, kind: _ReportKind) -> list[Loss]:
         name, _state = kind.parse(reports[-1])
         states = [kind.parse(report)[1] for report in reports]
         description = f"{kind.noun} {escape_controls(name) or digest} ({', then '.join(states)})"
-        losses.append(Loss(description, name, objects, is_unsafe=set(states) != {kind.in_service}))
+        losses.append(Loss(description, name, objects))
     return losses
 
 
@@ -182,15 +179,12 @@ def _find_freezes(copy: Vault, vault: Vault) -> list[Loss]:
     key_ids = _list_names(copy, paths.FREEZES, _FIRST_OF_SERIES)
     copy_series = freezes.read_contents(copy, key_ids)
     vault_series = freezes.read_contents(vault, key_ids)
-    frozen_in_copy = freezes.evaluate_freezes(copy, copy_series)
-    frozen_in_vault = freezes.evaluate_freezes(vault, vault_series)
 
     losses = []
     for key_id in key_ids:
         objects = _build_missing_freezes(key_id, copy_series[key_id], vault_series[key_id])
         if objects:
-            is_unsafe = key_id in frozen_in_copy and key_id not in frozen_in_vault
-            losses.append(Loss(f"freeze of key {key_id}", key_id, objects, is_unsafe))
+            losses.append(Loss(f"freeze of key {key_id}", key_id, objects))
     return losses
 
 

@@ -93,8 +93,8 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     accept = offer("with -e keyops_accept_rollback=REASON", "run", playbook="merge", keyops_accept_rollback="REASON")
     return (
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
-        f"before, so later bans, holds, destructions and keys may be missing. {merge} if there is one, and then "
-        f"{accept} (docs/reference/vault.md)"
+        f"before, so later bans, holds, destructions and keys may be missing. {merge} if there is one, and in "
+        f"any case {accept} (docs/reference/vault.md)"
     )
 
 

@@ -13,7 +13,7 @@ The events, legal holds and destruction marks that only the copy has are merged 
 so are its notes about requests for disk keys.
 
 Bans, freezes and other notes about incidents are unsigned (see lost_incidents.py). They are restored only if the same
-call accepts a rollback, by which the operator vouches for the copy. Otherwise they are named, and left to do.
+call accepts a rollback, by which the operator vouches for the copy. Otherwise a warning names them.
 """
 
 from __future__ import annotations
@@ -109,13 +109,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("copy: is not an absolute path")
 
     result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
-    restoration_steps: list[str] = []
     if copy_path:
         with rename_option_in_errors("copy"):
             copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, may_create=False)
         with copy:
             result = _merge_copy(task, copy)
-            restoration_steps = _restore_incidents(task, copy, {} if result["rejected"] else reasons, result)
+            _restore_incidents(task, copy, {} if result["rejected"] else reasons, result)
 
     if result["rejected"]:
         reasons = {}
@@ -127,19 +126,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
-    return {**result, "left": _list_remaining_steps(result["rejected"]) + restoration_steps}
+    return {**result, "left": _list_remaining_steps(result["rejected"])}
 
 
 def _restore_incidents(
     task: ControllerTask[protocol.Options], copy: Vault, reasons: Mapping[str, str], result: protocol.Result
-) -> list[str]:
-    """Restore the notes about incidents if the operator vouches for the copy, and name each of them in ``result``.
-
-    Return the steps that are left.
-    """
+) -> None:
+    """Restore the notes about incidents if the operator vouches for the copy, and name each of them in ``result``."""
     losses = lost_incidents.find(copy, task.vault)
     if not losses:
-        return []
+        return
 
     # A rollback does not explain a copy with another log, which may be a different vault's file given by mistake.
     first_event = [paths.event(1)]
@@ -156,14 +152,10 @@ def _restore_incidents(
         label = "Would be restored" if task.check_mode else "Restored"
         result["changed"] = True
         result["summary"] += [f"{label}: {description}" for description in descriptions]
-        return []
+        return
 
     result["summary"] += [f"NOT restored: {description}" for description in descriptions]
-    message = _explain_losses(losses, option)
-    if any(loss.is_unsafe for loss in losses):
-        return [message]
-    result["warnings"].append(message)
-    return []
+    result["warnings"].append(_explain_losses(losses, option))
 
 
 def _explain_losses(losses: Sequence[lost_incidents.Loss], option: str) -> str:

@@ -48,9 +48,9 @@ def test_a_stolen_key_that_the_backup_never_knew_stays_banned_and_revoked(simula
     succeed(world, "compromise", keyops_compromised_certificate=item["certificate"], keyops_reason="stolen")
     newer = restore(world, backup)
 
-    refused = play(world, "merge", keyops_vault_copy=newer)
-    assert not refused.succeeded and "ban of key" in refused.message
-    assert any(remedy["action"] == "repeat" and "keyops_accept_rollback" in remedy for remedy in refused.remedies)
+    warned = succeed(world, "merge", keyops_vault_copy=newer)
+    assert "NOT restored: ban of key" in warned.screen
+    assert any(remedy["action"] == "repeat" and "keyops_accept_rollback" in remedy for remedy in warned.remedies)
     succeed(world, "merge", keyops_accept_rollback="disk failure")
     succeed(world, "merge", keyops_vault_copy=newer, keyops_accept_rollback="disk failure")
 

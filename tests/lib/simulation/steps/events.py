@@ -202,7 +202,7 @@ def merge_newer_vault(simulation: Simulation, newer: VaultCopy) -> None:
     variables = {"keyops_vault_copy": str(newer.path)}
     outcome = simulation.run(Run("merge", variables))
     requests = [remedy for remedy in outcome.remedies if remedy["action"] == "repeat"]
-    if requests and not outcome.succeeded:
+    if requests:
         reasons = {name: "disk failure" for name in requests[0] if name.startswith("keyops_")}
         outcome = simulation.run(Run("merge", {**variables, **reasons}))
     if outcome.succeeded:

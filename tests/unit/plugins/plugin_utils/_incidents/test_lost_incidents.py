@@ -52,6 +52,10 @@ def merge(site, copy, **options):
     return site.firm.controller.run("vault_merge", copy=copy, recovery_groups=site.firm.groups(), **options)
 
 
+def list_losses(result):
+    return [warning for warning in result["warnings"] if "note(s) about incidents" in warning]
+
+
 RESTRICTIONS = {
     f"ban of key {DIGEST}": (
         lambda vault: bans.add(vault, {DIGEST: ""}, "stolen"),
@@ -81,13 +85,15 @@ RESTRICTIONS = {
 
 
 @pytest.mark.parametrize("description", RESTRICTIONS)
-def test_a_restriction_is_left_to_do_until_the_operator_vouches_for_the_copy(site, copy, description):
+def test_a_restriction_causes_a_warning_until_the_operator_vouches_for_the_copy(site, copy, description):
     add, applies = RESTRICTIONS[description]
     with editing(copy) as vault:
         add(vault)
 
-    (step,) = merge(site, copy)["left"]
-    assert description in step and "-e keyops_accept_rollback=REASON" in step
+    merged = merge(site, copy)
+    (warning,) = list_losses(merged)
+    assert description in warning and "-e keyops_accept_rollback=REASON" in warning
+    assert merged["left"] == [], "a play of 1.1.0 merges the copy first, and then repeats the incident's run"
     predicted = merge(site, copy, accept_rollback="disk failure", check_mode=True)
     assert predicted["changed"] and f"Would be restored: {description}" in predicted["summary"]
     with site.open_vault() as vault:
@@ -108,10 +114,10 @@ def test_a_restriction_that_the_operator_has_repeated_is_not_lost(site, copy, de
     for path in (copy, site.firm.path):
         with editing(path) as vault:
             add(vault)
-    assert merge(site, copy)["left"] == []
+    assert list_losses(merge(site, copy)) == []
 
 
-def test_notes_that_forbid_nothing_by_themselves_only_cause_a_warning(site, copy):
+def test_notes_that_forbid_nothing_by_themselves_are_restored_too(site, copy):
     with editing(copy) as vault:
         alarms.add_logged(vault, {DIGEST: "it signs"})
         departures.add_keys(vault, OWNER, [DIGEST])
@@ -169,7 +175,8 @@ def test_a_copy_with_a_forged_statement_restores_nothing(site, copy):
     with editing(copy) as vault:
         bans.add(vault, {DIGEST: ""}, "stolen")
         vault.create({f"approvals/handover/{DIGEST}/{DIGEST}/1": b"{}"})
-    assert len(merge(site, copy, accept_rollback="disk failure")["left"]) == 2
+    result = merge(site, copy, accept_rollback="disk failure")
+    assert len(result["left"]) == len(list_losses(result)) == 1
     with site.open_vault() as vault:
         assert not bans.list_all(vault)
 
@@ -179,6 +186,6 @@ def test_a_rollback_does_not_vouch_for_the_file_of_another_vault(site, tmp_path)
     site.firm.controller.run("vault_merge", vault={"path": other}, accept_new_vault="a test")
     with editing(other) as vault:
         bans.add(vault, {DIGEST: ""}, "stolen")
-    (step,) = merge(site, other, accept_rollback="disk failure")["left"]
-    assert "-e keyops_accept_new_vault=REASON" in step
+    (warning,) = list_losses(merge(site, other, accept_rollback="disk failure"))
+    assert "-e keyops_accept_new_vault=REASON" in warning
     assert f"Restored: ban of key {DIGEST}" in merge(site, other, accept_new_vault="vault lost")["summary"]
