@@ -54,8 +54,8 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 
 
 def by_issuer(
@@ -72,8 +72,7 @@ def by_issuer(
         AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.
     """
     try:
-        typed.require_keys(keys)
-        return issuers.group_by_issuer(map(typed.normalize_declared_key, keys), issuer, passphrases)
+        return issuers.group_by_issuer(declared_keys.normalize(keys), issuer, passphrases)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
 

@@ -53,12 +53,12 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.crl_renewals import (
     Renewal,
     choose_leader,
     list_renewals,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 
 
 def crl_renewals(
@@ -69,8 +69,7 @@ def crl_renewals(
 ) -> list[Renewal]:
     """Return the keys' CAs on tokens and other hosts, each with the one of ``hosts`` that renews its CRL."""
     try:
-        typed.require_keys(keys)
-        renewals = list_renewals(map(typed.normalize_declared_key, keys), issuer)
+        renewals = list_renewals(declared_keys.normalize(keys), issuer)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
     if hostvars is not None:

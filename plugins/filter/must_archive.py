@@ -27,7 +27,9 @@ options:
     type: raw
     required: true
   recovery_groups:
-    description: If given, only the keys that would not be archived with these groups are returned.
+    description:
+      - If given, only the keys that would not be archived with these groups are returned.
+      - An invalid item is then left out, because M(keyops.lifecycle.provisioned_keys) refuses it and generates no key.
     type: list
     elements: dict
 """
@@ -63,7 +65,7 @@ def must_archive(
     given, keys that will be archived are omitted too, so that only the violations of the policy remain.
 
     Raises:
-        AnsibleFilterError: The policy or an entry is invalid.
+        AnsibleFilterError: The list, the policy or, without ``recovery_groups``, an entry is invalid.
     """
     try:
         return required_archives.list_required(keys, policy, recovery_groups)

@@ -96,10 +96,9 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
         OptionError: An item is not a dictionary, or is invalid.
     """
     try:
-        typed.require_keys(keys)
         if module == "key_certificate":
-            # The role rotate adds options for this module that users cannot declare.
-            return list(map(dict, issuers.list_certificate_items(map(_normalize_item, keys), issuer)))
+            return list(map(dict, issuers.list_certificate_items(normalize(keys), issuer)))
+        typed.require_keys(keys)
         try:
             return _select_items(keys, module, issuer, notifies, warn)
         except OptionError as error:
@@ -108,15 +107,32 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
         raise OptionError(f"keyops_keys: {error}") from None
 
 
-def _add_other_mistakes(message: str, keys: list[DeclaredKey]) -> str:
-    """Return the message followed by the first mistake of each other item, so that one run shows what to correct."""
-    found = [message]
+def normalize(keys: Sequence[Any]) -> list[DeclaredKey]:
+    """Return the keys in the long form and the standard spelling.
+
+    An unknown option alone is accepted, because the role rotate adds options that users cannot declare.
+
+    Raises:
+        OptionError: An item is invalid. The message names each invalid item, as that of ``select`` does.
+    """
+    typed.require_keys(keys)
+    try:
+        return [_normalize_item(item) for item in keys]
+    except OptionError as error:
+        raise OptionError(_add_other_mistakes(str(error), keys)) from None
+
+
+def _add_other_mistakes(message: str, keys: Sequence[DeclaredKey]) -> str:
+    """Return the message together with the first mistake of each item, so that one run shows what to correct."""
+    found = []
     for item in keys:
         try:
             _check_option_names(item)
             _normalize_item(item)
         except OptionError as error:
             found.append(str(error))
+    if message not in found:
+        found.insert(0, message)
     mistakes = list(dict.fromkeys(found))
     omitted = len(mistakes) - _MAX_REPORTED_ITEMS
     more = f"; and {omitted} more" if omitted > 0 else ""
@@ -148,13 +164,15 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
 
 
 def _check_option_names(item: DeclaredKey) -> None:
-    """Raise OptionError if a key in the user's list, or its ``request`` or ``verify``, has an unknown option."""
+    """Raise OptionError if an item lacks ``key``, or if it or its ``request`` or ``verify`` has an unknown option."""
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
     _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
     if _has_path_for_key(item):
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
+    if "key" not in item and "key" not in request:
+        raise OptionError("an item has no option key; set it to the path of the key file, or to a PKCS#11 URI")
     _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
     verify = item.get("verify")
     if isinstance(verify, Mapping):

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 
 
 def list_required(
@@ -17,8 +19,11 @@ def list_required(
 ) -> list[dict[str, Any]]:
     """Return the present keys that must be archived; with ``recovery_groups``, only those that would not be.
 
+    With ``recovery_groups``, an invalid item is left out. That is safe because every task that generates keys refuses
+    the item, with the same error as without a policy.
+
     Raises:
-        OptionError, PolicyError: An item or the policy is invalid.
+        OptionError, PolicyError: The list, the policy or, without ``recovery_groups``, an item is invalid.
     """
     # Not at the top: the policy code would add about 50 ms to every run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
@@ -26,15 +31,24 @@ def list_required(
     rules = policy_loading.load_policy(policy).rules
     required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
     typed.require_keys(keys)
+    if recovery_groups is not None:
+        keys = [item for item in keys if _is_valid(item)]
 
     selected = []
-    for item in keys:
-        key = typed.normalize_declared_key(item)
+    for item, key in zip(keys, declared_keys.normalize(keys)):
         if key.get("usage") not in required or key.get("state", "present") != "present":
             continue
         if not (recovery_groups and typed.is_archived(key)):
             selected.append(dict(short_form.expand(item)))
     return selected
+
+
+def _is_valid(item: Mapping[str, Any]) -> bool:
+    try:
+        declared_keys.normalize([item])
+    except OptionError:
+        return False
+    return True
 
 
 def _requires_archiving(rules: Mapping[str, Any]) -> bool:

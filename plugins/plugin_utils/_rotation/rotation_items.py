@@ -68,7 +68,8 @@ class RotationItems:
         if params["only"]:
             locations = [str(item.get("key")) for item in keys]
             selected = {spellings.choose(text, locations) for text in params["only"]}
-            keys = [item for item in keys if item.get("key") in selected]
+            # An item without a key is kept to be refused, because later steps read the key of every item.
+            keys = [item for item in keys if "key" not in item or item["key"] in selected]
 
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")

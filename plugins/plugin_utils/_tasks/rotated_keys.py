@@ -292,10 +292,10 @@ def _record_findings(task: _Task, state: RotationState) -> None:
 
     if task.policy is None:
         return
-    for item in required_archives.list_required(task.params["keys"], task.policy, task.params["recovery_groups"]):
-        if item["key"] in keys:
-            usage = state.planned[item["key"]].row["usage"]
-            progress.fail(item["key"], _explain_required_archive(item["key"], usage))
+    considered = [item for item in task.params["keys"] if item.get("key") in keys]
+    for item in required_archives.list_required(considered, task.policy, task.params["recovery_groups"]):
+        usage = state.planned[item["key"]].row["usage"]
+        progress.fail(item["key"], _explain_required_archive(item["key"], usage))
 
 
 def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:

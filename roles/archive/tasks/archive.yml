@@ -20,8 +20,8 @@
       failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
       vars:
         __keyops_to_archive: >-
-          {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([])))
-             | keyops.lifecycle.key_options('key_archive') }}
+          {{ __keyops_keys | keyops.lifecycle.key_options('key_archive')
+             | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([]))) | list }}
       when: __keyops_to_archive | length > 0
   always:
     - name: Count the changes of a failed task in the recap

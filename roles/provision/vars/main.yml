@@ -6,8 +6,10 @@
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # keyops_disks without evaluating its credentials. Tasks read only this variable.
 __keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"
+# The keys that were not delivered. If an item lacks the option key, the module gets the whole list, and refuses it.
 __keyops_wanted: >-
-  {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) if __keyops_delivered_keys is defined else __keyops_keys }}
+  {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys))
+     if __keyops_delivered_keys is defined and __keyops_keys | selectattr('key', 'undefined') | list == [] else __keyops_keys }}
 __keyops_has_lost: "{{ __keyops_provisioned.error_class | default('') == 'KeyLost' }}"
 __keyops_waiting: "{{ __keyops_provisioned.certified.waiting | default([]) }}"
 __keyops_last_ca_round: "{{ ([0] + __keyops_waiting | map(attribute='round') | list) | max }}"
@@ -18,9 +20,11 @@ __keyops_is_unfinished: >-
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
      or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.unchecked_cas is defined }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
-# The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file.
+# The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file and invalid items.
 __keyops_unarchived: >-
-  {{ [] if keyops_policy | default(none) in [none, ''] else __keyops_keys | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups) }}
+  {{ [] if keyops_policy | default(none) in [none, '']
+     else __keyops_keys | default([], true) | selectattr('key', 'defined') | list
+       | keyops.lifecycle.must_archive(keyops_policy, keyops_recovery_groups or []) }}
 # Use the lookup, because Ansible evaluates every variable that an expression names, even in a branch that is not taken.
 __keyops_prepares: >-
   {{ keyops_tokens != [] or __keyops_delivers | bool

@@ -41,3 +41,10 @@ def test_with_groups_only_those_that_would_not_be_archived(groups, names):
 def test_what_is_no_policy_and_no_list_of_keys_is_an_error(keys: list, policy: object) -> None:
     with pytest.raises(AnsibleFilterError, match="must_archive: "):
         must_archive(keys, policy)
+
+
+def test_an_invalid_item_is_named_or_with_groups_left_to_the_modules() -> None:
+    keys = [{"key": "/bad", "purpose": "tls"}, *KEYS]
+    with pytest.raises(AnsibleFilterError, match="/bad: purpose: "):
+        must_archive(keys, "default")
+    assert [item["key"] for item in must_archive(keys, "default", [])] == ["/mail", "/files"]
