@@ -15,11 +15,12 @@ description:
   - Writes a JSON file for each run of C(ansible-playbook). It has the numbers of keys that were archived, already
     archived, refused or left pending, the numbers of failed and unreachable hosts, whether the event log verified, and
     the log's head. The runner of the role C(schedule) converts it to metrics.
-  - It also names the hosts and keys that failed, and has each key's outcome and its certificate's expiry time after a
-    rotation.
+  - It also names the hosts and keys that failed, including lost keys, and has each key's outcome and its certificate's
+    expiry time after a rotation. Of a failing audit, it has the lost keys among the 100 most severe findings.
   - Only numbers, key references and one digest are read from the results of M(keyops.lifecycle.key_archive),
-    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.rotated_keys) and
-    M(keyops.lifecycle.lifecycle_log_info). Tasks with C(no_log) are not counted.
+    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.private_key),
+    M(keyops.lifecycle.rotated_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
+    Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).
 options:

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.rotation_statistics import (
     RotatedKey,
     read_disk_outcomes,
@@ -30,7 +31,11 @@ ARCHIVE = "keyops.lifecycle.key_archive"
 PROVISION = "keyops.lifecycle.provisioned_keys"
 ROTATE = "keyops.lifecycle.rotated_keys"
 DISKS = "keyops.lifecycle.disk_keys"
+GENERATE = "keyops.lifecycle.private_key"
+AUDIT = "keyops.lifecycle.fleet_audit"
 LOG = "keyops.lifecycle.lifecycle_log_info"
+#: The audit's finding for a lost key. Its ID is stable.
+_LOST_KEY_FINDING = "KL031"
 
 
 @dataclass
@@ -39,13 +44,14 @@ class Statistics:
 
     Attributes:
         keys: The number of keys to archive by outcome, or None if there were none. A ``pending`` key should be in the
-            vault but is not: the task failed, the host was unreachable, or the run was in check mode.
+            vault but is not: the task failed, the host was unreachable, or the run was in check mode. A lost key is
+            only in ``failed_keys``.
         hosts: The numbers of failed and unreachable hosts.
         log: ``valid``, the number of ``problems``, and the ``head`` of a valid event log; or None if the run did not
             verify the log.
         rotation: By host and key reference, what a rotation has done.
         failed_hosts: The hosts that have failed or were unreachable.
-        failed_keys: By host, the references of the keys that have failed.
+        failed_keys: By host, the references of the keys that have failed or are lost.
     """
 
     keys: dict[str, int] | None = None
@@ -69,15 +75,27 @@ class Statistics:
 
     def take_keys(self, host: str, action: str, result: Mapping[str, Any], check_mode: bool) -> bool:
         """Record which of a host's keys a task or loop has rotated or failed for; return whether its module does so."""
-        if action not in (ARCHIVE, PROVISION, DISKS, ROTATE):
+        if action not in (ARCHIVE, PROVISION, GENERATE, DISKS, ROTATE, AUDIT):
             return False
         loop_results = [row for row in _list_rows(result) if "ansible_loop_var" in row]
         for task_result in loop_results or [result]:
             if action == ROTATE:
                 self._record_rotation(host, task_result, check_mode)
-            elif task_result.get("failed"):
+            elif action == AUDIT:
+                self._record_audit(task_result)
+            # The roles clear ``failed`` for a lost key, and fail the host in a later task.
+            elif task_result.get("failed") or task_result.get("error_class") == KeyLost.__name__:
                 self._update_failed_keys(host, _list_failed_keys(action, task_result))
         return True
+
+    def _record_audit(self, result: Mapping[str, Any]) -> None:
+        """Record the lost keys of all hosts from a result of fleet_audit, if its findings fail the run."""
+        audit = result.get("audit")
+        if not result.get("reached") or not isinstance(audit, Mapping):
+            return
+        for finding in _list_rows(audit, "findings"):
+            if finding.get("id") == _LOST_KEY_FINDING and not finding.get("accepted"):
+                self._update_failed_keys(str(finding.get("host")), [str(finding.get("place"))])
 
     def _record_rotation(self, host: str, result: Mapping[str, Any], check_mode: bool) -> None:
         """Record a result of rotated_keys. The role calls it several times, and the last result for a key counts."""
@@ -117,12 +135,16 @@ class Statistics:
         elif action == DISKS and items:
             self._count_disks(items, check_mode)
         elif items:
-            for row in items:
-                self._count(_classify(row, check_mode))
+            self._count_archived(items, check_mode)
         elif result.get("failed") or result.get("unreachable"):
             wanted = options.get("disks" if action == DISKS else "keys")
             self._count("pending", len(wanted) if isinstance(wanted, list) else 0)
         return True
+
+    def _count_archived(self, rows: Iterable[Mapping[str, Any]], check_mode: bool) -> None:
+        for row in rows:
+            # A lost key adds to no count, but the counts are exported even if all keys are lost.
+            self._count(_classify(row, check_mode), 0 if row.get("state") == "lost" else 1)
 
     def _count_disks(self, rows: object, check_mode: bool) -> None:
         for outcome in read_disk_outcomes(rows, check_mode).values():
@@ -157,16 +179,16 @@ class Statistics:
         os.replace(draft, path)
 
 
-def _list_rows(result: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Return the well-formed items of a result's ``results``."""
-    rows = result.get("results")
+def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mapping[str, Any]]:
+    """Return the well-formed items of a list in a result."""
+    rows = result.get(member)
     if not isinstance(rows, list):
         return []
     return [row for row in rows if isinstance(row, Mapping)]
 
 
 def _list_failed_keys(action: str, result: Mapping[str, Any]) -> list[str]:
-    """Return the keys that a failed result of key_archive, disk_keys or provisioned_keys is known to be about."""
+    """Return the keys that a failed result of a module that generates or archives keys is known to be about."""
     keys = [row.get("key") for row in _list_rows(result) if row.get("refusal")]
     disks = read_disk_outcomes(result.get("results" if action == DISKS else "disks"), check_mode=False)
     keys += [device for device, outcome in disks.items() if outcome == "failed"]

@@ -93,3 +93,12 @@ def test_damaged_expiry_times_are_replaced(job: ScheduledJob, content: str) -> N
     (job.folder / "state/job/expiry.json").write_text(content)
     assert run(job, 2, rotation={"mail": {"/a": key("failed", SOON)}}) == {("mail", "/a"): SOON}
     assert "ignoring the expiry times" in job.read("log/job/job.log")
+
+
+def test_lost_keys_count_as_failed_without_a_rotation(job: ScheduledJob) -> None:
+    counts = {"archived": 0, "present": 1, "refused": 0, "pending": 0}
+    run(job, 2, keys=counts, failed_keys={"mail": ["/a", "/b"], "web": ["/a"]})
+    assert job.read("keys") == "mail /a\nmail /b\nweb /a"
+    assert 'keyops_job_keys_failed{name="job"} 3\n' in job.read("metrics/keyops_job.prom")
+    run(job, 0, keys=counts)
+    assert 'keyops_job_keys_failed{name="job"} 0\n' in job.read("metrics/keyops_job.prom")

@@ -48,11 +48,14 @@ def iterate_rotation(statistics: dict) -> Iterator[tuple[str, str, dict]]:
 
 
 def count_keys(statistics: dict) -> dict[str, int]:
-    """Return the numbers of keys by outcome, of archiving and of rotation."""
+    """Return the numbers of keys by outcome, of archiving and of rotation. ``failed`` includes the lost keys."""
     counts = dict(statistics.get("keys") or {})
     if statistics.get("rotation"):
         counts.update(dict.fromkeys(OUTCOMES, 0))
         counts.update(Counter(row["outcome"] for _host, _key, row in iterate_rotation(statistics)))
+    failed_keys = list_failed_keys(statistics)  # those of a rotation are among them
+    if counts or failed_keys:
+        counts["failed"] = len(failed_keys)
     return counts
 
 

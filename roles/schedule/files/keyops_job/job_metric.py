@@ -24,7 +24,7 @@ METRICS = (
     ("keys_rotated", "gauge", "Keys that the last run replaced."),
     ("keys_renewed", "gauge", "Keys that the last run kept and gave a new certificate."),
     ("keys_waiting", "gauge", "Keys whose successor waits for a certificate from the operator."),
-    ("keys_failed", "gauge", "Keys that the last run failed to rotate, renew or inspect."),
+    ("keys_failed", "gauge", "Keys for which the last run failed, including lost keys."),
     ("keys_unchanged", "gauge", "Keys that the last rotation left as they were."),
     ("keys_due", "gauge", "Keys that the last run would have rotated or renewed without check mode."),
     ("hosts_failed", "gauge", "Hosts on which a task of the last run failed."),

@@ -14,6 +14,8 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import (
     ARCHIVE,
+    AUDIT,
+    GENERATE,
     LOG,
     PROVISION,
     ROTATE,
@@ -132,6 +134,24 @@ def test_the_keys_of_a_failed_task_are_named() -> None:
     statistics.take_keys("mail", ARCHIVE, {"results": [{"ansible_loop_var": "item", **failure}]}, False)
     statistics.take_keys("web", PROVISION, {"failed": True, "failed_keys": ["/a"]}, False)
     assert statistics.failed_keys == {"mail": ["/lost", "/refused"], "web": ["/a"]}
+
+
+@pytest.mark.parametrize("action", [ARCHIVE, GENERATE])
+def test_a_lost_key_has_failed_although_its_task_has_not(action: str) -> None:
+    statistics = Statistics()
+    result = {"failed": False, "error_class": "KeyLost", "lost_keys": {"/lost": DIGEST}}
+    assert statistics.take_keys("mail", action, result, False)
+    assert statistics.failed_keys == {"mail": ["/lost"]}
+
+
+@pytest.mark.parametrize(("reached", "expected"), [(True, {"mail": ["/lost"]}), (False, {})])
+def test_a_failing_audit_names_the_lost_keys_that_are_not_accepted(reached: bool, expected: dict) -> None:
+    lost = {"id": "KL031", "host": "mail", "place": "/lost", "detail": SECRET, "accepted": None}
+    accepted = {**lost, "place": "/accepted", "accepted": {"reason": SECRET}}
+    other = {**lost, "id": "KL003", "place": "/readable"}
+    statistics = Statistics()
+    statistics.take_keys("web", AUDIT, {"reached": reached, "audit": {"findings": [lost, accepted, other]}}, False)
+    assert statistics.failed_keys == expected
 
 
 def test_a_rescued_host_has_not_failed() -> None:
