@@ -19,9 +19,11 @@
       register: __keyops_archived
       failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
       vars:
+        # The options of delivered keys are not evaluated. An item that lacks the option key is kept, to be refused.
         __keyops_to_archive: >-
-          {{ __keyops_keys | keyops.lifecycle.key_options('key_archive')
-             | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([]))) | list }}
+          {{ (__keyops_keys | selectattr('key', 'undefined') | list
+              + __keyops_keys | selectattr('key', 'defined') | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys | default([]))) | list)
+             | keyops.lifecycle.key_options('key_archive') }}
       when: __keyops_to_archive | length > 0
   always:
     - name: Count the changes of a failed task in the recap

@@ -24,8 +24,8 @@ PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 
 def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
-    if tasks[0].get("ansible.builtin.import_tasks") == "tasks/sample_hosts.yml":  # it only reads, for the refusal too
-        tasks = tasks[1:]
+    if tasks[0].get("ansible.builtin.import_tasks") == "tasks/sample_hosts.yml":
+        tasks = yaml.safe_load((CHECKOUT / "playbooks/tasks/sample_hosts.yml").read_text()) + tasks[1:]
     last = [task for task in tasks if "ansible.builtin.fail" not in task][-1]
     first = tasks[0].get(CHECK) or {}
     # With run_once, a condition would ask the first host only.
