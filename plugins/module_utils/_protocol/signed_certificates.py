@@ -48,6 +48,13 @@ class CaRow(CaKeyFacts):
     certificate: str
 
 
+class NewRecords(TypedDict):
+    """The host's extra result ``new_records``, if the CA had no records. The controller decides whether to warn."""
+
+    key_id: str
+    warnings: list[str]
+
+
 DESCRIBE: Step[None, None, CaRow] = Step("describe")
 #: The relay from the host is ``NOTES_NEEDED`` or None.
 SIGN: Step[Notes | None, str, IssuedRow] = Step(None)

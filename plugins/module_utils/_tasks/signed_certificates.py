@@ -121,8 +121,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
         with records.locked() if writes_records else contextlib.nullcontext():
-            if is_writable:
-                warnings += records.warn_if_new(task.check_mode)
+            creation_warnings = records.warn_if_new(task.check_mode) if is_writable else []
             revocations = _Revocations(task, ca, records, is_writable)
             builders, errors = _prepare_certificates(ca, params, revocations)  # 1
             signed = {}
@@ -138,7 +137,10 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
-    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings)
+    extra = {}
+    if creation_warnings:
+        extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
+    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings, extra=extra)
 
 
 def _prepare_certificates(

@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     location_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, disk_enrolment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE
@@ -109,6 +109,8 @@ def _run_for_keys(
     task = _skip_departed(task, owned)  # 1
     provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
     outcome = provisioned.outcome
+    if not task.check_mode:
+        new_ca_keys.remember(outcome.generated.rows)
     if cas is not None:
         ca_order.assign_rounds(outcome.waiting, task.params["certify"], cas)
 

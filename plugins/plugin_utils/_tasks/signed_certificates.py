@@ -21,7 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    issuer_settings,
+    new_ca_keys,
+    revocation_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
@@ -80,4 +84,6 @@ def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskRe
         warnings,
         digest,
     )
-    return add_warnings(reply.raw, warnings)
+    result = dict(reply.raw)
+    warnings += new_ca_keys.warn_of_new_records(result.pop("new_records", None))
+    return add_warnings(result, warnings)

@@ -33,6 +33,7 @@ def test_one_run_certifies_root_intermediate_and_leaf(tmp_path, hosts, names_hos
     first = fleet.provision()
     assert first.succeeded, first.message
     assert verifies(leaf, root)
+    assert "New records of a CA" not in first.output and "new_records" not in first.output
 
     again = fleet.provision()
     assert again.succeeded and not again.changed, again.message
@@ -66,7 +67,9 @@ def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, ho
 
     assert fleet.provision(limit="ca1").succeeded
     assert fleet.provision(limit="web1", check_mode=True).succeeded
-    assert fleet.provision(limit="web1").succeeded
+    later = fleet.provision(limit="web1")
+    assert later.succeeded
+    assert "New records of a CA" in later.output  # this run has not generated the CA's key
     assert verifies(leaf, root)
 
 

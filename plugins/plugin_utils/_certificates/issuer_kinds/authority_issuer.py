@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
     authority_checks,
     authority_crls,
@@ -100,7 +100,8 @@ class AuthorityIssuer(Issuer):
             context.warnings,
         )
         if isinstance(outcome, FlowResult):
-            return {"results": outcome.results, "warnings": outcome.warnings}
+            creation_warnings = new_ca_keys.warn_of_new_records(outcome.extra.get("new_records"))
+            return {"results": outcome.results, "warnings": creation_warnings + outcome.warnings}
         return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
