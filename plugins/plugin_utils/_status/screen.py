@@ -55,7 +55,6 @@ _EXPIRY_TEXTS = {
     "due": "is DUE and expires {}",
     "overdue": "is OVERDUE and expires {}",
     "expired": "EXPIRED {}",
-    "unknown": "not seen",
     "none": "not issued",
 }
 _KEYSLOT_TEXTS = {
@@ -175,6 +174,8 @@ def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
 
 
 def _format_ca(row: CaRow) -> str:
+    if row["state"] == certificate_states.UNKNOWN:
+        return f"{row['name']}: expiry not seen; for your own CA, rotate the hosts that it has certified"
     certificate = _EXPIRY_TEXTS[row["state"]].format(row["expires"])
     crl = _EXPIRY_TEXTS[row["crl_state"]].format(row["crl_expires"])
     return f"{row['name']}: certificate {certificate}; CRL {crl}"
