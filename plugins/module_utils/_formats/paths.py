@@ -264,6 +264,11 @@ def reported_revocation(certificate_digest: str) -> str:
     return REPORTED_REVOCATIONS + certificate_digest
 
 
+def affected_ca(identifier_digest: str) -> str:
+    """Return the vault path of the note that a ban or a revocation may affect a CA's certificates."""
+    return f"signing/affected/{identifier_digest}"
+
+
 def managed_key(host_digest: str, name: str) -> str:
     """Return the vault path of a note about a key that provisioning manages on a host."""
     return managed_keys_of(host_digest) + name

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
@@ -144,6 +144,17 @@ def read_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     return hosts
 
 
+def read_public_keys(vault: Vault, key_ids: Iterable[str]) -> list[bytes]:
+    """Return the DER public keys in those entries of these keys that have the key of their ID. No proof is verified."""
+    public_keys = []
+    for key_id, content in _read_entries(vault, key_ids).items():
+        with contextlib.suppress(FormatError):  # a damaged entry has no usable key
+            public_key = canonical.decode_base64(_read_claim(content, "public_key"))
+            if identity.key_id(public_key) == key_id:
+                public_keys.append(public_key)
+    return public_keys
+
+
 def find_proven_by(vault: Vault, key_ids: Iterable[str], host: str) -> set[str]:
     """Return the given key IDs that a host has registered with a valid proof. Other hosts' proofs are not verified."""
     proven = set()
@@ -161,6 +172,11 @@ def find_hosts_with_proof(vault: Vault, key_ids: Iterable[str]) -> set[str]:
             if _has_valid_proof(key_id, content):
                 hosts.add(str(canonical.loads(content)["host"]))
     return hosts
+
+
+def read_claimed_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return the host that the entry of each key names. Its proof was verified only when it was registered."""
+    return {key_id: _read_claim(content, "host") for key_id, content in _read_entries(vault, key_ids).items()}
 
 
 def read_claimed_algorithms(vault: Vault, key_ids: Iterable[str]) -> set[str]:

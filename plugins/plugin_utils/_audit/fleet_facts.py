@@ -92,6 +92,7 @@ class ObservedVault:
         banned: The IDs of the keys that were reported as compromised.
         departed: The IDs of the keys whose owners have left.
         revoked: The digests of the declared keys' certificates that are noted as revoked.
+        of_revoked_cas: The DER of the declared keys' certificates that are from a banned or revoked CA.
         rolled_back: The host and key reference of each key whose last change was rolled back.
         skipped: The host and location of each key that rotations skip, because its owner has left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
@@ -114,6 +115,7 @@ class ObservedVault:
     banned: frozenset[str] = frozenset()
     departed: frozenset[str] = frozenset()
     revoked: frozenset[str] = frozenset()
+    of_revoked_cas: frozenset[bytes] = frozenset()
     rolled_back: frozenset[tuple[str, str]] = frozenset()
     skipped: frozenset[tuple[str, str]] = frozenset()
     replacements: frozenset[str] = frozenset()

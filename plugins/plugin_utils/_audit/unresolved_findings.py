@@ -24,16 +24,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
     """Return the audit's facts about the vault with its notes on the declared keys of these hosts."""
     keys = [key for host in hosts for key in host.keys if _is_rotated(key)]
-    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if found.der}
+    certificates = {found.der for key in keys for found in key.certificates if found.der}
     try:
-        revoked = reported_revocations.find(vault, digests)
+        revoked = reported_revocations.find(vault, map(canonical.hash_bytes, certificates))
+        invalid = revoked_cas.find_invalid(vault, certificates)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
@@ -45,7 +46,13 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
         rolled_back.update((host, location) for location, entry in entries.items() if entry.is_rolled_back)
         reassigned.update((host, location) for location, entry in entries.items() if entry.is_reassigned)
     skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
-    return replace(observed, revoked=frozenset(revoked), rolled_back=frozenset(rolled_back), skipped=skipped)
+    return replace(
+        observed,
+        revoked=frozenset(revoked),
+        of_revoked_cas=frozenset(invalid),
+        rolled_back=frozenset(rolled_back),
+        skipped=skipped,
+    )
 
 
 def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozenset[tuple[str, str]]:
@@ -71,7 +78,8 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
         installed = [found for found in key.certificates if found.kind == "certificate" and found.is_stored_at(path)]
         # A file may also keep earlier certificates of its key.
         if installed and all(_is_revoked(key, certificate, vault, planner) for certificate in installed):
-            detail = f"the certificate {path} is revoked"
+            is_inherited = all(certificate.der in vault.of_revoked_cas for certificate in installed)
+            detail = f"the certificate {path} is {'from a banned or revoked CA' if is_inherited else 'revoked'}"
             yield Finding(finding_kinds.CERTIFICATE_REVOKED, key.host, key.location, key_id, detail)
         if (key.host, str(key.declared.get("key"))) in vault.rolled_back:
             detail = "its services rejected a new key or certificate, and the previous one was restored"
@@ -83,4 +91,6 @@ def _is_rotated(key: ObservedKey) -> bool:
 
 
 def _is_revoked(key: ObservedKey, certificate: ObservedCertificate, vault: ObservedVault, planner: Planner) -> bool:
+    if certificate.der in vault.of_revoked_cas:
+        return True
     return canonical.hash_bytes(certificate.der) in vault.revoked or planner.is_revoked_at_ca(key, certificate.der)

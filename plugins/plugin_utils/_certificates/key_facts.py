@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import datetime
+import enum
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -46,6 +47,13 @@ class KeyOptions:
     next_certificate: str | None = None
 
 
+class RevocationCause(enum.Enum):
+    """Why a certificate counts as revoked. The value is the reason that a rotation gives."""
+
+    OWN = "its certificate is revoked"
+    OF_CA = "its certificate is from a banned or revoked CA"
+
+
 @dataclass(frozen=True)
 class InstalledCertificate:
     """The certificate of the key in use.
@@ -54,7 +62,7 @@ class InstalledCertificate:
         chain_not_after: The earliest expiry among the CA certificates that are installed with it.
         issuer_id: The identity of its issuer, if this collection installed it.
         renew_after: The time from which its CA asks for renewal (RFC 9773).
-        is_revoked: Whether the vault or the CA's records say that it is revoked.
+        revocation: Why it counts as revoked according to the vault or the CA's records; None if it does not.
         is_restored: Whether it was put back, because a service rejected a later certificate of the same key.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
         is_own_root: Whether it is a root from the issuer self_signed.
@@ -65,7 +73,7 @@ class InstalledCertificate:
     chain_not_after: datetime.datetime | None = None
     issuer_id: str | None = None
     renew_after: datetime.datetime | None = None
-    is_revoked: bool = False
+    revocation: RevocationCause | None = None
     is_placeholder: bool = False
     is_own_root: bool = False
     is_restored: bool = False

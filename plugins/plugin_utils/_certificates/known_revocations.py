@@ -5,7 +5,7 @@
 """Find out which of a host's installed certificates are revoked, without contacting any CA.
 
 The vault notes the revocations of every task that was given it. A CA on the controller also knows those that were
-made in other ways, or that a restored vault has forgotten.
+made in other ways, or that a restored vault has forgotten. A certificate from a banned or revoked CA counts too.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
@@ -26,25 +27,32 @@ _MIN_SERIAL_LENGTH = 8
 _MAX_SERIAL_LENGTH = 20
 
 
-def find(leaves: Mapping[str, str], ca_records: Mapping[str, Records], vault: Vault | None) -> set[str]:
-    """Return the references of the keys whose certificates are revoked.
+def find(
+    leaves: Mapping[str, str], ca_records: Mapping[str, Records], vault: Vault | None
+) -> dict[str, RevocationCause]:
+    """Return, by key reference, why each certificate that counts as revoked does so.
 
     Args:
         leaves: By key reference, the installed certificate's DER in hexadecimal, as the host has reported it.
         ca_records: By key reference, the records of the key's issuer, if the controller has them.
     """
-    revoked = set()
-    digests = {}
+    revoked = {}
+    certificates = {}
     with explain_malformed_reply("its certificates"):
         for key, leaf in leaves.items():
-            certificate = _decode(leaf)
-            digests[key] = canonical.hash_bytes(certificate)
-            if key in ca_records and is_recorded_as_revoked(certificate, ca_records[key]):
-                revoked.add(key)
+            certificates[key] = _decode(leaf)
+            if key in ca_records and is_recorded_as_revoked(certificates[key], ca_records[key]):
+                revoked[key] = RevocationCause.OWN
+    if vault is None or not certificates:
+        return revoked
 
-    if vault is not None and digests:
-        noted = reported_revocations.find(vault, set(digests.values()))
-        revoked.update(key for key, digest in digests.items() if digest in noted)
+    noted = reported_revocations.find(vault, map(canonical.hash_bytes, certificates.values()))
+    invalid = revoked_cas.find_invalid(vault, certificates.values())
+    for key, certificate in certificates.items():
+        if canonical.hash_bytes(certificate) in noted:
+            revoked[key] = RevocationCause.OWN
+        elif certificate in invalid:
+            revoked.setdefault(key, RevocationCause.OF_CA)
     return revoked
 
 

@@ -141,25 +141,32 @@ def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str
     return steps
 
 
-def list_steps_for_trust(status: RevocationStatus, registered_ca_keys: set[str]) -> list[str]:
-    """Return what the operator must do about the stolen keys of CAs, and about self-signed certificates.
+def list_steps_for_cas(ca_key_ids: Collection[str], recertified: Collection[str]) -> list[str]:
+    """Return what the operator must do about the stolen keys of CAs.
 
-    ``registered_ca_keys`` has the IDs of the stolen keys that the signing register lists as CA keys. A root's
-    certificate may be unknown, because the search of a host leaves out root certificates.
+    ``recertified`` has the IDs of those whose successors have a certificate.
     """
     steps = []
-    for key_id in sorted(status.ca_key_ids | registered_ca_keys):
+    for key_id in sorted(ca_key_ids):
+        if key_id in recertified:
+            rotation = "Its CA has a new key and certificate, so run the playbook rotate for all hosts"
+        else:
+            rotation = "If its CA is in use, give it a certificate for a new key. Then run the playbook rotate"
         steps.append(
-            f"The thief can issue certificates with key {key_id[:16]}. If it is a root's key, remove that root "
-            "wherever it is trusted. If its CA is in use, give it a certificate for a new key, then run the playbook "
-            "rotate with the keys that it had certified in keyops_rotate_key_ids."
-        )
-    if status.self_signed:
-        steps.append(
-            "A self-signed certificate cannot be revoked. Remove each self-signed certificate above wherever it is "
-            "trusted."
+            f"The thief can issue certificates with key {key_id[:16]}, and those that it has issued count as revoked. "
+            f"{rotation}, which replaces them and their keys. If it is a root's key, rotate the hosts of its "
+            "intermediates first, and replace that root wherever it is trusted."
         )
     return steps
+
+
+def list_steps_for_trust(status: RevocationStatus) -> list[str]:
+    """Return what the operator must do about self-signed certificates."""
+    if not status.self_signed:
+        return []
+    return [
+        "A self-signed certificate cannot be revoked. Remove each self-signed certificate above wherever it is trusted."
+    ]
 
 
 def describe_copies(keys: Iterable[IdentifiedKey]) -> list[str]:

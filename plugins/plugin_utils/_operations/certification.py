@@ -14,7 +14,7 @@
    Before either, a key that cannot sign its CSR must answer a challenge (subject_keys.py).
 5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
    files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
-   certificate (shared_certificates.py).
+   certificate (shared_certificates.py). One from a banned or revoked CA is dropped (revoked_issuers.py).
 6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
 
 A failure of one item never stops the others. The task fails at the end, and names each.
@@ -64,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     issuers,
     issuing,
     observed_keys,
+    revoked_issuers,
     subject_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
@@ -75,7 +76,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+    bans,
+    host_states,
+    key_notes,
+    revoked_cas,
+)
 
 #: The members that are an ErrorRow or None.
 _INSPECTION_ERRORS = ("error", "target_error", "issued_error")
@@ -176,6 +182,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     if not host.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(host, plans)  # first, because the vault must know all that were issued
+        plans = revoked_issuers.refuse(host.vault, host.name, plans)
         plans = _share_certificates(host, plans)
         plans = _write_certificates(job, plans, warnings)
         if has_new_refusal:
@@ -249,6 +256,8 @@ def _reuse_earlier_order(host: ManagedHost, plan: CertificatePlan) -> Certificat
     if certificate is None:
         return plan
     if host.vault is not None and key_notes.find_revoked(host.vault, [canonical.hash_bytes(certificate.facts.der)]):
+        return plan
+    if revoked_cas.find_invalid(host.vault, [certificate.facts.der]):
         return plan
     return certificate_plans.use_uninstalled_certificate(plan, certificate)
 

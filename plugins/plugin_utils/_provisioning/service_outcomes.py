@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import Observation, State
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In seconds, the pauses between the queries of a unit that is reloading.
@@ -248,6 +248,8 @@ def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None
         return "the previous certificate has expired"
     if vault is not None and reported_revocations.find(vault, [canonical.hash_bytes(certificate.facts.der)]):
         return "the previous certificate is revoked"
+    if revoked_cas.find_invalid(vault, [certificate.facts.der]):
+        return "the previous certificate is from a banned or revoked CA"
     return None
 
 

@@ -19,13 +19,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
+    RevocationCause,
     VaultFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta, is_revoked: bool = False) -> str | None:
+def describe_if_due(
+    key: str, certificates: str, ahead: datetime.timedelta, revocation: RevocationCause | None = None
+) -> str | None:
     """Return why a key's certificate is due, or an empty string if it is not.
 
     Args:
@@ -37,14 +40,14 @@ def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta, is_r
     except (CertificateRefused, FormatError):
         return None
 
-    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed), is_revoked=is_revoked)
+    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed), revocation=revocation)
     host = HostFacts(key_id=installed.facts.key_id, certificate=certificate)
     plan = key_plans.plan_key(KeyOptions(key), host, VaultFacts(), Criteria(times.now(), ahead))
     return plan.describe_reasons()
 
 
-def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> set[str]:
-    """Return the keys whose certificate the vault notes as revoked. ``certificates`` has the PEM text by key."""
+def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> dict[str, RevocationCause]:
+    """Return what the vault knows of these certificates' revocation. ``certificates`` has the PEM text by key."""
     leaves = {}
     for key, text in certificates.items():
         with contextlib.suppress(CertificateRefused, FormatError):  # key_certificate reports an unreadable one

@@ -99,14 +99,15 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
     generated = vault.generated or host.file_time
     banned = _find_ban_time(host, vault, criteria)
-    is_revoked = host.certificate is not None and host.certificate.is_revoked
+    revocation = host.certificate.revocation if host.certificate else None
+    is_revoked = revocation is not None
     key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
     if options.is_ca and not host.key_id.startswith(tuple(criteria.key_ids)):
         key_reasons = [replace(reason, futility=_explain_kept_ca_key(host.key_id)) for reason in key_reasons]
     if banned:
         key_reasons.append(Reason("it is banned as compromised"))
-    elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
-        key_reasons.append(Reason("its certificate is revoked"))
+    elif revocation:  # the cause may be a compromise, so a new certificate for the same key is not enough
+        key_reasons.append(Reason(revocation.value))
     certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
     if host.has_other_certificate and not options.can_certify:
         futility = f"No service can load the two. {_offer_manual_certificate(options)}"

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
+    RevocationCause,
     Successor,
     SuppliedCertificate,
     VaultFacts,
@@ -65,7 +66,7 @@ class InspectedKey:
         advice: The renewal information of its ACME server; empty without any.
         sharers: The hosts of the play that have or had the same key, according to their own results.
         ca_records: The records of the key's issuer, if the controller has them.
-        is_revoked: Whether the key's certificate is known to be revoked; ``plan_all`` finds that out.
+        revocation: Why the key's certificate counts as revoked, if it does; ``plan_all`` finds that out.
         noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
         leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
     """
@@ -77,7 +78,7 @@ class InspectedKey:
     is_delivered: bool = False
     sharers: Sharers | None = None
     ca_records: Records | None = None
-    is_revoked: bool = False
+    revocation: RevocationCause | None = None
     noted_issuer_id: str | None = None
     leaves_old_key: bool = False
 
@@ -233,11 +234,11 @@ def depends_on_sharing(key: PlannedKey) -> bool:
 
 
 def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[InspectedKey]:
-    """Return the keys with ``is_revoked`` set."""
+    """Return the keys with ``revocation`` set."""
     leaves = {key.row["key"]: key.row["leaf"] for key in keys if key.row["leaf"]}
     ca_records = {key.row["key"]: key.ca_records for key in keys if key.ca_records}
     revoked = known_revocations.find(leaves, ca_records, vault)
-    return [replace(key, is_revoked=key.row["key"] in revoked) for key in keys]
+    return [replace(key, revocation=revoked.get(key.row["key"])) for key in keys]
 
 
 def _add_noted_issuers(keys: Sequence[InspectedKey], vault: Vault | None) -> Sequence[InspectedKey]:
@@ -309,7 +310,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             chain_not_after=parse_optional_time(row["chain_not_after"]),
             issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
-            is_revoked=key.is_revoked,
+            revocation=key.revocation,
             is_restored=row["is_restored"],
             is_placeholder=_has_placeholder(key),
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),

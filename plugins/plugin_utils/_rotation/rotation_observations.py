@@ -12,6 +12,7 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
     Certificate,
     ObservedKey,
@@ -52,7 +53,8 @@ def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:
 
 def _list_revoked(state: RotationState) -> list[str]:
     """Return the digests of the revoked certificates that stay installed. Only their CA may have known of it."""
-    certificates = [_read_certificate(key.row) for key in state.planned.values() if key.inspected.is_revoked]
+    revoked = [key for key in state.planned.values() if key.inspected.revocation is RevocationCause.OWN]
+    certificates = [_read_certificate(key.row) for key in revoked]
     return [certificate.digest for certificate in certificates if certificate]
 
 

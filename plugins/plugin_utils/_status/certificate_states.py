@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
     host_states,
     key_notes,
     reported_revocations,
+    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -109,6 +110,7 @@ class _Standing:
         self._departed = departures.find_keys(vault, key_ids)
         self._banned = bans.find(vault, key_ids)
         self._revoked = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
+        self._revoked_cas = revoked_cas.read(vault, [certificate.ca_id for certificate in certificates])
         self._replacement_paths = vault.exists(replacement_paths)
 
     def find_state(self, host: str, observed: ObservedKey) -> str | None:
@@ -122,11 +124,16 @@ class _Standing:
             return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"
-        if certificate.digest in self._revoked:
+        if certificate.digest in self._revoked or self._is_from_revoked_ca(certificate):
             return "revoked"
         if key_notes.build_replacement_path(certificate.key_id, host) in self._replacement_paths:
             return "replaced"
         return None
+
+    def _is_from_revoked_ca(self, certificate: Certificate) -> bool:
+        if certificate.is_self_signed:
+            return False
+        return self._revoked_cas.invalidates(certificate.ca_id, certificate.not_before)
 
 
 def _parse_dates(certificate: Certificate) -> InstalledCertificate:

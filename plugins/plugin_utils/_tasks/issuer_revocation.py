@@ -9,10 +9,12 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import issuer_revocation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
 
 
@@ -33,4 +35,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
     revoked = [] if task.check_mode else reported_revocations.list_digests(result.get("results", ()))
-    return add_warnings(result, [*context.warnings, *reported_revocations.record(task.vault, revoked)])
+    warnings = [*context.warnings, *reported_revocations.record(task.vault, revoked)]
+    if revoked:
+        warnings += ca_notes.record_reported(task.vault, read_certificates(certificates), revoked)
+    return add_warnings(result, warnings)

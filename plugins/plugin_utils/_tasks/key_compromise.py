@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+    ca_notes,
     compromise_report,
     compromise_steps,
     host_keys,
@@ -384,7 +385,7 @@ def _record_revocations(
 
     The status is whether a certificate is revoked or still to be revoked. Revocation is postponed while the key is in
     use, except with the option ``revoke_first`` or in check mode. ``survey`` describes all archived keys, and
-    ``copies`` has the stolen keys on each host.
+    ``copies`` has the stolen keys on each host. What a stolen CA key has certified counts as revoked at once.
     """
     params = task.params
     keys_in_use = set()
@@ -392,6 +393,7 @@ def _record_revocations(
         keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
+    ca_notes.record_stolen(task.vault, key_ids, [certificate.der for certificate in certificates])
     status = revocations.group_by_status(
         task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use
     )
@@ -545,11 +547,20 @@ def _write_report(
     ]
     # No run can verify these steps, so they do not fail it.
     manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
-    registered_ca_keys = signing_register.find_claimed_ca_keys(task.vault, key_ids)
-    manual_steps += compromise_report.list_steps_for_trust(revoked, registered_ca_keys)
+    ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
+    manual_steps += compromise_report.list_steps_for_cas(ca_key_ids, _find_recertified(task, ca_key_ids))
+    manual_steps += compromise_report.list_steps_for_trust(revoked)
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)
+
+
+def _find_recertified(task: ControllerTask[protocol.Options], key_ids: set[str]) -> set[str]:
+    """Return those of the stolen keys that a rotation has replaced with a key that has a certificate."""
+    rotations = key_notes.read_replacements(task.vault, key_ids)
+    certificates = key_notes.read_certificates(task.vault, {rotation["successor"] for rotation in rotations})
+    certified = {certificate.key_id for certificate in certificates}
+    return {rotation["key_id"] for rotation in rotations if rotation["successor"] in certified}
 
 
 def _finish_report(

@@ -210,10 +210,10 @@ def _warn_of_due_certificates(
     """Return a warning for each certificate that is due, and that this run does not replace."""
     replaced = {row["key"] for row in outcome.certificate_rows if row["problem"]}
     kept = {key: text for key, text in certificates.items() if text and key not in replaced}
-    revoked = set() if outcome.fatal else due_warnings.find_revoked(task.vault, kept)
+    revoked = {} if outcome.fatal else due_warnings.find_revoked(task.vault, kept)
     warnings = []
     for key, text in kept.items():
-        reasons = due_warnings.describe_if_due(key, text, ahead, key in revoked)
+        reasons = due_warnings.describe_if_due(key, text, ahead, revoked.get(key))
         if reasons:
             warnings.append(f"{key} is due for renewal: {reasons}. Run the playbook rotate, and schedule it")
     return warnings

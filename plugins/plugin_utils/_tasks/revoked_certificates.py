@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_cas, revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
 
 
@@ -36,6 +37,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         requested = {canonical.hash_bytes(certificate) for certificate in certificates}
         revoked = requested.intersection(reported_revocations.list_digests(reply.results))
         warnings += reported_revocations.record(task.vault, revoked)
+        warnings += ca_notes.record_reported(task.vault, certificates, revoked)
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:

@@ -40,10 +40,14 @@ class NewFleet:
         return item
 
     def provision(self, limit: str | None = None, check_mode: bool = False, **variables: object) -> Outcome:
-        """Run the playbook in this process."""
+        """Run the playbook provision."""
+        return self.play(Run("provision", limit=limit, check_mode=check_mode), **variables)
+
+    def play(self, run: Run, **variables: object) -> Outcome:
+        """Run a playbook in this process, with these variables for all hosts."""
         site = Site(self.directory / "inventory.json", variables, self.hosts)
         with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")):
-            return playbooks.play(site, Run("provision", limit=limit, check_mode=check_mode))
+            return playbooks.play(site, run)
 
 
 def build_issuer(ca: dict, host: str | None = None, **settings: object) -> dict:

@@ -2,15 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The report on a CA's stolen key says how to stop relying on it, and those steps work."""
+"""The certificates of a stolen or revoked CA count as revoked, and the reported steps replace them."""
 
 import os
+import shutil
 from pathlib import Path
 from unittest import mock
 
 import pytest
+from issuers.authorities import verify_with_openssl
 from issuers.declared_ca import declare_root_ca, sign_root_certificate
+from issuers.new_fleet import NewFleet, build_issuer, verifies
 from key_files.post_quantum_files import compute_key_id, openssl
+from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -40,10 +44,131 @@ def test_the_steps_for_a_stolen_root_replace_what_it_certified(simulation, by_ce
 
     assert f"The thief can issue certificates with key {stolen_id[:16]}" in report
     assert ("Remove each self-signed certificate above" in report) == by_certificate
+    assert "give it a certificate for a new key" in report
     assert "Nothing." not in report
 
     sign_root_certificate(ca, root)
-    play(world, "rotate", keyops_rotate_key_ids=[compute_key_id(Path(leaf["key"]).read_bytes())])
+    play(world, "rotate")
 
     assert compute_key_id(Path(ca["key"]).read_bytes()) != stolen_id
     assert openssl("verify", "-no_check_time", "-CAfile", root, leaf["certificate"]).endswith(b": OK\n")
+
+
+FROM_REVOKED_CA = "from a banned or revoked CA"
+
+
+class TwoTiers:
+    """The layout of run-a-ca.md: a root and an intermediate on ca1, and a service's key on web1."""
+
+    def __init__(self, directory, ca_host="ca1"):
+        self.scene = story.Scene(directory)
+        (directory / "fleet").mkdir()
+        self.fleet = NewFleet(directory / "fleet", "ca1", "web1")
+        self.root = self.fleet.declare("ca1", "root", "ca", "self_signed")
+        self.issuing = self.fleet.declare("ca1", "issuing", "ca", build_issuer(self.root, ca_host, days=900))
+        self.leaf = self.fleet.declare("web1", "www", "tls_server", build_issuer(self.issuing, ca_host))
+        for name, variables in self.fleet.hosts.items():
+            variables["keyops_audit_paths"] = [str(self.fleet.directory / name)]
+        self.succeed("provision")
+
+    def play(self, playbook, limit=None, **variables):
+        return self.fleet.play(
+            Run(playbook, variables, limit),
+            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path)},
+            keyops_recovery_groups=self.scene.groups(),
+            keyops_audit_crypttab="",
+            keyops_audit_weak_keys="off",
+        )
+
+    def succeed(self, playbook, limit=None, **variables):
+        outcome = self.play(playbook, limit, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def report_theft(self, item):
+        copy = shutil.copy(item["certificate"], self.fleet.directory / "stolen.pem")
+        return self.succeed("compromise", keyops_compromised_certificate=str(copy), keyops_reason="stolen").screen
+
+    def revoke_intermediate(self, certificate):
+        options = build_issuer(self.root)["authority"]
+        self.scene.machine("controller").run("revoked_certificates", certificates=[certificate], **options)
+
+    def is_flagged(self):
+        """Return whether the status and the audit, which must agree, show the service's certificate as revoked."""
+        in_status = f"web1:{self.leaf['key']}: revoked" in " ".join(self.play("status").screen.split())
+        audit = self.play("audit")
+        assert ("KL049" in audit.screen) == in_status, audit.screen
+        return in_status
+
+    def verify_with_crls(self):
+        crls = self.fleet.directory / "crls.pem"
+        crls.write_text("".join(path.read_text() for path in self.fleet.directory.glob("ca1/ca-records/*/crl.pem")))
+        chain = Path(self.leaf["certificate"]).read_text()
+        return verify_with_openssl(Path(self.root["certificate"]), chain, "-crl_check_all", "-CRLfile", str(crls))
+
+
+@pytest.fixture(autouse=True)
+def reports_in_temporary_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("ca_host", ["ca1", None])
+def test_rotate_replaces_what_a_stolen_intermediate_has_certified(tmp_path, ca_host):
+    site = TwoTiers(tmp_path, ca_host)
+    assert not site.is_flagged()
+
+    report = site.report_theft(site.issuing)
+
+    assert "Its CA has a new key and certificate, so run the playbook rotate" in " ".join(report.split())
+    assert "certificate revoked" in site.verify_with_crls()
+    assert site.is_flagged()
+    assert FROM_REVOKED_CA in site.succeed("provision").output
+
+    assert FROM_REVOKED_CA in site.succeed("rotate").output
+    assert "stdin: OK" in site.verify_with_crls()
+    assert not site.is_flagged()
+    assert not site.succeed("rotate").changed
+
+
+@pytest.mark.full
+def test_a_stolen_root_invalidates_the_certificates_of_its_intermediate(tmp_path):
+    site = TwoTiers(tmp_path)
+    site.report_theft(site.root)
+    assert site.is_flagged()
+
+    site.succeed("rotate", limit="ca1")
+    assert site.is_flagged()
+    site.succeed("rotate")
+
+    assert verifies(site.leaf, site.root)
+    assert not site.is_flagged()
+
+
+@pytest.mark.full
+def test_a_revoked_intermediate_replaces_no_key_until_it_has_a_successor(tmp_path):
+    site = TwoTiers(tmp_path)
+    site.revoke_intermediate(Path(site.issuing["certificate"]).read_text())
+    old_key = Path(site.leaf["key"]).read_bytes()
+
+    refused = site.play("rotate", limit="web1")
+    assert not refused.succeeded
+    assert f"not installed, because it is {FROM_REVOKED_CA}" in refused.message
+    assert Path(site.leaf["key"]).read_bytes() == old_key
+    assert site.is_flagged()
+
+    site.succeed("rotate", limit="ca1")
+    site.succeed("rotate", limit="web1")
+    assert "stdin: OK" in site.verify_with_crls()
+    assert not site.is_flagged()
+
+
+def test_the_status_says_how_the_dates_of_new_cas_are_recorded(tmp_path):
+    site = TwoTiers(tmp_path)
+    hint = "for your own CA, rotate the hosts that it has certified"
+    assert site.play("status").screen.count(hint) == 2
+
+    site.succeed("rotate")
+
+    screen = site.play("status").screen
+    assert hint not in screen and screen.count("CRL expires") == 2

@@ -11,6 +11,7 @@ from plays.story import openssl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
 
 #: DER needs a leading zero for it, which the records do not have.
 RANDOM_SERIAL = "8f00112233445566778899"
@@ -29,7 +30,7 @@ def test_only_a_random_serial_number_identifies_a_revoked_certificate(tmp_path):
             Revocation(serial, "", "superseded", "2030-01-01T00:00:00Z") for serial in (RANDOM_SERIAL, "2")
         )
 
-    assert known_revocations.find(leaves, dict.fromkeys(leaves, records), None) == {"revoked"}
+    assert known_revocations.find(leaves, dict.fromkeys(leaves, records), None) == {"revoked": RevocationCause.OWN}
     assert known_revocations.find(leaves, {}, None) == set()
 
 
