@@ -481,6 +481,8 @@ releases:
   1.2.0:
     changes:
       breaking_changes:
+      - merge - a copy that is given together with ``keyops_accept_rollback`` is trusted, and its bans become permanent. Merge agents' copies in a separate run.
+      - rotate, status, audit - certificates from a banned or revoked CA count as revoked, and no new one is installed. For a CA key banned earlier, repeat ``compromise``.
       - audit - also audits the keys of the file and token CAs that the inventory
         names. Expect new findings.
       - audit - fails by default while a declared key has a revoked certificate (KL049).
@@ -518,6 +520,12 @@ releases:
       - services - without ``verify``, the run fails unless a restarted service is
         still running after ``keyops_settling_time`` (10 seconds; 0 disables this).
       bugfixes:
+      - provision - reports the mistakes in items in the same way with and without a policy.
+      - recover, restore_host - warn if a certificate is restored without its chain.
+      - request, compromise - the printed commands include the request's ID and the key's owner where those are needed.
+      - rotate - completes an interrupted switch on an HSM even if the host has been reinstalled or restored since.
+      - schedule - lost keys reach ``KEYOPS_FAILED_KEYS`` and the metric ``keyops_job_keys_failed``, and no longer count as pending.
+      - status - a key is no longer shown as not verified once no service needs it.
       - acme issuer - a certificate is not ordered again when the CA briefly reports
         its order as missing.
       - age identities - a post-quantum or plugin identity at the top of a file stays
@@ -663,6 +671,7 @@ releases:
         are faster. To upgrade from 1.1.0, run ``vault`` (for a vault server) and
         then ``provision``; see ``docs/how-to/upgrade.md``.
       security_fixes:
+      - merge - restores bans, freezes, departures, host states and revocations after a rollback. If you have restored a backup, merge the newer copy again with ``keyops_accept_rollback``, or repeat each later ``compromise`` and ``retire_host``.
       - agents - a successor no longer gets the shares of two departing agents if
         the inventory changes during their handovers.
       - disk keys - re-encrypt a volume with ``cryptsetup reencrypt --key-slot N``.
