@@ -42,8 +42,8 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if self._variables.get(host_samples.REQUEST):
-            in_play = list(self._read_hosts(self._variables["ansible_play_hosts_all"]))
-            inventory_check.run(task, in_play)  # it raises an error if the check is strict, and otherwise does nothing
+            if task.params["only_if_strict"]:
+                self._refuse_mistakes_if_strict(task)
             samples = host_samples.select((name, read_host_variables(name, self._variables)) for name in task.hosts)
             return {"changed": False, "results": [], "samples": samples}
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
@@ -64,6 +64,12 @@ class ActionModule(LifecycleAction):
             inventory_check.require_variables(task.params["variables"], self._read_hosts(task.hosts))
         host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
         return {"changed": False, "results": []}
+
+    def _refuse_mistakes_if_strict(self, task: ControllerTask[Options]) -> None:
+        """Raise InventoryMistake if the play's hosts have a mistake, and any of them sets ``keyops_strict``."""
+        names = self._variables["ansible_play_hosts_all"]
+        if task.params["strict"] or len(names) > 1:  # the option has the first host's value
+            inventory_check.run(task, list(self._read_hosts(names)))
 
     def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> list[str]:
         """Raise InventoryMistake unless the later plays have the hosts that they need, and return warnings."""
