@@ -240,6 +240,7 @@ KNOWN_CERTIFICATES = "signing/certificate/"
 REPLACED_KEYS = "signing/replaced/"
 REVOKED = "signing/revoked/"
 REPORTED_REVOCATIONS = "signing/reported/"
+AFFECTED_CAS = "signing/affected/"
 #: The prefix of the objects that record, by host, the keys that provisioning manages and their certificate files.
 MANAGED_KEYS = "signing/managed/"
 
@@ -266,7 +267,7 @@ def reported_revocation(certificate_digest: str) -> str:
 
 def affected_ca(identifier_digest: str) -> str:
     """Return the vault path of the note that a ban or a revocation may affect a CA's certificates."""
-    return f"signing/affected/{identifier_digest}"
+    return AFFECTED_CAS + identifier_digest
 
 
 def managed_key(host_digest: str, name: str) -> str:

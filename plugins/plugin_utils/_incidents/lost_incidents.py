@@ -72,6 +72,7 @@ _NOTE_KINDS = (
     _NoteKind(paths.BANS, "ban of key"),
     _NoteKind(paths.REVOKED, "revocation of certificate"),
     _NoteKind(paths.REPORTED_REVOCATIONS, "issuer's report of the revocation of certificate"),
+    _NoteKind(paths.AFFECTED_CAS, "note about the banned or revoked CA"),
     _NoteKind(paths.DEPARTED_KEYS, "departure of the owner of key"),
     _NoteKind(paths.ALARMS, "alarm about key"),
 )

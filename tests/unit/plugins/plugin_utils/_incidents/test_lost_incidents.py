@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
     host_states,
     key_notes,
     reported_revocations,
+    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -160,6 +161,15 @@ def test_freezes_keep_their_bytes_unless_their_number_is_taken(site, copy):
     with site.open_vault() as vault:
         assert freezes.read_contents(vault, [DIGEST]) == original
         assert freezes.freeze(vault, other, "first").number == 2
+
+
+def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy):
+    with editing(copy) as vault:
+        bans.add(vault, {DIGEST: ""}, "stolen")
+        revoked_cas.add(vault, {"abcd": DIGEST})
+    merge(site, copy, accept_rollback="disk failure")
+    with site.open_vault() as vault:
+        assert revoked_cas.read(vault, ["abcd"]).invalidates("abcd", "2030-01-01T00:00:00Z")
 
 
 def test_an_unfinished_departure_stays_unfinished(site, copy):
