@@ -142,8 +142,9 @@ SAFE = {
     "module_utils/_stores/tokens/rotation.py": {
         "TokenRotation._move_pair": "the same key exists under its new label; token_removal.py has found no other user",
         "_remove_orphaned_public_key": FRAGMENT,
-        "TokenRotation.activate_successor": FRAGMENT,
+        "TokenRotation._relabel_successor": FRAGMENT,
     },
+    "module_utils/_stores/tokens/switch_notes.py": {"remove": "data objects with notes, never a key"},
     "module_utils/_stores/tokens/certificates.py": {"_destroy": "certificate objects"},
     "module_utils/_tasks/hsm_token.py": {
         "_initialize": (

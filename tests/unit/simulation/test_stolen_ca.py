@@ -95,7 +95,8 @@ class TwoTiers:
 
     def is_flagged(self):
         """Return whether the status and the audit, which must agree, show the service's certificate as revoked."""
-        in_status = f"web1:{self.leaf['key']}: revoked" in " ".join(self.play("status").screen.split())
+        screen = self.play("status").screen.replace('", "', " ")  # a long path ends its line
+        in_status = f"web1:{self.leaf['key']}: revoked" in " ".join(screen.split())
         audit = self.play("audit")
         assert ("KL049" in audit.screen) == in_status, audit.screen
         return in_status

@@ -82,7 +82,7 @@ def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: 
     os.mkfifo(ca.folder / "fifo.crl")
 
     done = run("signed_certificates", ca, requests=[csr])
-    assert done.warnings[1:] == [f"1 revocation(s) imported from the CA's CRL {ca.folder}/list"]
+    assert done.warnings == [f"1 revocation(s) imported from the CA's CRL {ca.folder}/list"]
     check = ("-crl_check", "-CRLfile", str(find_crl(ca)))
     assert "certificate revoked" in verify_with_openssl(ca.certificate, stolen, *check)
     assert "certificate revoked" not in verify_with_openssl(ca.certificate, done.results[0]["issued"], *check)

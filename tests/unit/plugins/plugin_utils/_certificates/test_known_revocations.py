@@ -31,7 +31,7 @@ def test_only_a_random_serial_number_identifies_a_revoked_certificate(tmp_path):
         )
 
     assert known_revocations.find(leaves, dict.fromkeys(leaves, records), None) == {"revoked": RevocationCause.OWN}
-    assert known_revocations.find(leaves, {}, None) == set()
+    assert known_revocations.find(leaves, {}, None) == {}
 
 
 @pytest.mark.parametrize("leaf", ["not hex", "3000"])
