@@ -111,6 +111,8 @@ def _request_notification(state: RotationState) -> None:
     requests = progress.requests
     for planned in state.select(NextStep.FINISH):
         key = planned.key
+        if progress.of(key).is_served and state.host.check_mode:
+            continue  # an earlier pass has predicted the notification, and check mode finishes nothing
         if progress.of(key).is_served:
             remedy = offer("see the warnings above, and run again", "repeat")
             message = f"{key}: its services were not notified of the new key; {remedy}"
