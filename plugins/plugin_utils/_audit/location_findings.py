@@ -177,8 +177,8 @@ def _report_lost_key(
     if revisions and key_id in vault.departed:
         command = build_request_command(inventory, host.name, [location], get_last_owner(revisions, host.name))
         remedy = (
-            "Its owner has left. If the host has a new user, set lost: replace in the key's item, and run provision. "
-            f"Only if the host may still have this key, request it with: {command}"
+            "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
+            f"instead, and run provision. Only if the host may still have this key, request it with: {command}"
         )
     assessed = vault.survey.keys.get(key_id)
     if assessed and assessed.is_written_off:
