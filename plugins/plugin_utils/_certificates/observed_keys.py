@@ -25,20 +25,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-_AUTHORITY_KEY_IDENTIFIER = "2.5.29.35"
-_KEY_IDENTIFIER_TAG = 0x80
-_MAX_IDENTIFIER_SIZE = 64
+_MAX_IDENTIFIER_DIGITS = 128
 #: How long the time of a sighting is kept, so that a repeated run writes nothing.
 _SIGHTING_PERIOD = datetime.timedelta(days=1)
 
@@ -141,7 +138,7 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             key_id=installed.facts.key_id,
             digest=installed.description["fingerprint"],
             issuer=installed.description["issuer"] or "",
-            ca_id=_read_ca_id(installed.facts.der),
+            ca_id=revoked_cas.read_ca_id(installed.facts.der)[:_MAX_IDENTIFIER_DIGITS],
             not_before=times.format_time(not_before),
             not_after=times.format_time(not_after),
             chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
@@ -163,17 +160,6 @@ def _read_recipients(installed: issued.IssuedCertificate) -> str:
     if not is_for_mail and (facts.extended_key_usage or not only_encrypts):
         return ""  # as in a TLS certificate with its administrator's address
     return " ".join(sorted(email_addresses.parse(facts.der)))
-
-
-def _read_ca_id(certificate: bytes) -> str:
-    """Return the keyIdentifier of a certificate's issuer (RFC 5280 section 4.2.1.1), or "" if it has none."""
-    extensions = certificate_parts.read(certificate, tolerant=True).extensions or {}
-    if _AUTHORITY_KEY_IDENTIFIER not in extensions:
-        return ""
-    for element in der.read_sequence(extensions[_AUTHORITY_KEY_IDENTIFIER]):
-        if element.tag == _KEY_IDENTIFIER_TAG:
-            return element.body[:_MAX_IDENTIFIER_SIZE].hex()
-    return ""
 
 
 def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, ObservedKeys]:
