@@ -45,14 +45,6 @@ class Loss:
 
 
 @dataclass(frozen=True)
-class _NoteKind:
-    """A kind of note that is named after the key or certificate to which it applies."""
-
-    prefix: str
-    description: str
-
-
-@dataclass(frozen=True)
 class _ReportKind:
     """A kind of series whose last report is the state of a host or owner.
 
@@ -68,14 +60,15 @@ class _ReportKind:
     in_service: str
 
 
-_NOTE_KINDS = (
-    _NoteKind(paths.BANS, "ban of key"),
-    _NoteKind(paths.REVOKED, "revocation of certificate"),
-    _NoteKind(paths.REPORTED_REVOCATIONS, "issuer's report of the revocation of certificate"),
-    _NoteKind(paths.AFFECTED_CAS, "note about the banned or revoked CA"),
-    _NoteKind(paths.DEPARTED_KEYS, "departure of the owner of key"),
-    _NoteKind(paths.ALARMS, "alarm about key"),
-)
+#: By prefix, what a message calls each note that is named after the key or certificate to which it applies.
+_NOTE_NOUNS = {
+    paths.BANS: "ban of key",
+    paths.REVOKED: "revocation of certificate",
+    paths.REPORTED_REVOCATIONS: "issuer's report of the revocation of certificate",
+    paths.AFFECTED_CAS: "note about the banned or revoked CA",
+    paths.DEPARTED_KEYS: "departure of the owner of key",
+    paths.ALARMS: "alarm about key",
+}
 _REPORT_KINDS = (
     _ReportKind(paths.HOST_STATES, "host", paths.host_state, host_states.parse_report, host_states.REBUILT),
     _ReportKind(paths.OWNER_STATES, "owner", paths.owner_state, departures.parse_report, departures.RETURNED),
@@ -88,8 +81,8 @@ def find(copy: Vault, vault: Vault) -> list[Loss]:
     for report_kind in _REPORT_KINDS:
         losses += _find_reports(copy, vault, report_kind)
     losses += _find_freezes(copy, vault)
-    for note_kind in _NOTE_KINDS:
-        losses += _find_notes(copy, vault, note_kind)
+    for prefix in _NOTE_NOUNS:
+        losses += _find_notes(copy, vault, prefix)
     return losses
 
 
@@ -125,14 +118,14 @@ def _list_names(copy: Vault, prefix: str, pattern: re.Pattern[str]) -> list[str]
     return [match[1] for match in matches if match]
 
 
-def _find_notes(copy: Vault, vault: Vault, kind: _NoteKind) -> list[Loss]:
-    """Return the notes of one kind that the vault lacks."""
-    note_paths = {kind.prefix + name for name in _list_names(copy, kind.prefix, _SINGLE_NOTE)}
+def _find_notes(copy: Vault, vault: Vault, prefix: str) -> list[Loss]:
+    """Return the notes under this prefix that the vault lacks."""
+    note_paths = {prefix + name for name in _list_names(copy, prefix, _SINGLE_NOTE)}
     missing = copy.read(note_paths - vault.exists(note_paths))
     losses = []
     for path, content in sorted(missing.items()):
-        digest = path.removeprefix(kind.prefix)
-        losses.append(Loss(f"{kind.description} {digest}", digest, {path: content}))
+        digest = path.removeprefix(prefix)
+        losses.append(Loss(f"{_NOTE_NOUNS[prefix]} {digest}", digest, {path: content}))
     return losses
 
 
