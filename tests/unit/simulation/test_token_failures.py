@@ -6,7 +6,9 @@
 
 import shutil
 from pathlib import Path
+from unittest import mock
 
+import pkcs11
 import pytest
 from cryptography import x509
 from harness import prerequisites
@@ -18,6 +20,8 @@ from simulation.hosts import TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.runner import Manner
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import switch_notes
 
 pytestmark = pytest.mark.system
 
@@ -236,3 +240,30 @@ def test_one_rotation_repairs_a_killed_switch_of_which_the_host_has_lost_all_fil
 
     assert play(world, "rotate", keyops_rotate_key_ids=[in_use.key_id]).succeeded
     assert [found.label for found in host.token.read_objects() if found.kind == "data"] == []
+
+
+def test_a_token_that_refuses_data_objects_rotates_without_a_note(simulation, world):
+    host = add_host(world, TOKEN_TLS_KEY)
+    assert simulation.run(Run("provision")).succeeded
+    location = host.items[TOKEN_TLS_KEY]["key"]
+    old_id = simulation.state.find_key(location).key_id
+
+    # SoftHSM refuses to create an object of this class, as other HSMs refuse a data object.
+    with mock.patch.object(switch_notes, "ObjectClass", mock.Mock(DATA=pkcs11.ObjectClass.HW_FEATURE)):
+        killed = simulation.run(Run("rotate", {"keyops_rotate_key_ids": [old_id]}), Manner(Fault("token_kill", 5)))
+        assert killed.was_killed
+        assert [found for found in host.token.read_objects() if found.kind == "data"] == []
+        assert simulation.run(Run("rotate")).succeeded
+
+    assert simulation.state.find_key(location).key_id != old_id
+
+
+def test_a_second_key_with_the_label_is_not_taken_for_a_successor_without_a_note(world):
+    host = add_host(world, TOKEN_TLS_KEY)
+    assert play(world, "provision").succeeded
+    host.token.import_signing_key(TOKEN_TLS_KEY, pki.generate_key())
+    before = sorted((found.label, found.kind, found.key_id) for found in host.token.read_objects())
+
+    assert "2 keys on the token have the label" in play(world, "rotate").message
+
+    assert sorted((found.label, found.kind, found.key_id) for found in host.token.read_objects()) == before
