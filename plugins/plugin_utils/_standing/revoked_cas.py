@@ -4,8 +4,8 @@
 
 """Find the certificates that are invalid because of their CA. They are treated like revoked ones.
 
-A note leads from an authority key identifier to a CA's key that an incident may have affected (ca_notes.py). Like a ban,
-it is unsigned and permanent. A CA without one costs no further read. A certificate of a noted CA is invalid if:
+A note leads from an authority key identifier to a CA's key that an incident may have affected (ca_notes.py). Like a
+ban, it is unsigned and permanent. A CA without one costs no further read. A certificate of a noted CA is invalid if:
 
 1. the CA's key is banned; or
 2. the CA's key had no usable certificate yet when it was issued. One is usable unless it has expired, is revoked, is
