@@ -14,6 +14,7 @@ import json
 import os
 from pathlib import Path
 
+from hsm import token_scene
 from issuers import authorities
 from plays import story
 from simulation.player import playbooks
@@ -43,17 +44,23 @@ class Fleet:
         rescue: A host outside the inventory that can sign recovery requests.
         shared: The variables of all hosts.
         hosts: The variables of each host.
+        token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, has_wrapping_keys: bool = False) -> None:
         self.directory = start_scenario(name)
-        self.scene = story.create_scene(self.directory, agents=2)
+        if has_wrapping_keys:
+            agents = token_scene.create_wrapping_agents(self.directory / "agents", ("agent-1", "agent-2"))
+            self.scene = story.Scene(self.directory, agents)
+        else:
+            self.scene = story.create_scene(self.directory, agents=2)
         self.rescue = self.scene.machine("rescue")
         self.requester = self.scene.requester(self.rescue)
         self.ca = authorities.authority(self.directory / "ca", days=3650)
         self.ca_options = {"key": str(self.ca.key), "certificate": str(self.ca.certificate)}
         self.issuer = {"authority": {**self.ca_options, "days": 20}}  # due before the agents' certificates expire
         self.hosts: dict[str, dict] = {}
+        self.token_environments: dict[str, dict[str, str]] = {}
         self.shared = {
             "keyops_vault": {"path": str(self.scene.vault_path)},
             "keyops_issuer": self.issuer,
@@ -78,10 +85,11 @@ class Fleet:
         self.hosts[host.name].setdefault("keyops_keys", []).append(item)
         return item
 
-    def play(self, playbook: str, **variables: object) -> None:
-        site = Site(self.directory / "inventory.json", self.shared, self.hosts)
-        outcome = playbooks.play(site, Run(playbook, variables))
-        assert outcome.succeeded, outcome.message
+    def play(self, playbook: str, limit: str | None = None, succeeds: bool = True, **variables: object) -> None:
+        inventory = self.directory / "inventory.json"
+        site = Site(inventory, self.shared, self.hosts, token_environments=self.token_environments)
+        outcome = playbooks.play(site, Run(playbook, variables, limit))
+        assert outcome.succeeded == succeeds, outcome.message or outcome.screen
 
     def approve(self, request_id: str, owner: str) -> None:
         for agent in self.scene.agents:

@@ -15,15 +15,13 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 
 from .private_mount import ROOT, mount_at_root
-from .recordings import Load, Recording
-
-ARCHIVES = sorted(Path(__file__).parents[2].glob("released/subjects/*.tar.xz"))
+from .recordings import ARCHIVES, Load, Recording
 
 
-@pytest.fixture(name="scenarios", scope="session", params=ARCHIVES, ids=lambda path: path.name.partition(".")[0])
+@pytest.fixture(name="scenarios", scope="session", params=list(ARCHIVES))
 def _scenarios(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("scenarios")
-    subprocess.run(["tar", "--extract", "--file", request.param, "--directory", directory], check=True)
+    subprocess.run(["tar", "--extract", "--file", ARCHIVES[request.param], "--directory", directory], check=True)
     return directory
 
 

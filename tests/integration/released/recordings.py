@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import datetime
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
+import pytest
 from hsm import tokens
 from hsm.token_host import TokenHost
 from issuers import authorities
@@ -19,6 +20,14 @@ from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run, Site
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_SUBJECTS = Path(__file__).parents[2] / "released/subjects"
+#: By commit.
+ARCHIVES = {path.name.removesuffix(".tar.xz"): path for path in sorted(_SUBJECTS.glob("*.tar.xz"))}
+#: Marks the tests of subjects that 1.1.0 did not have.
+SINCE_1_2 = pytest.mark.parametrize("scenarios", sorted(ARCHIVES.keys() - {"b7604eb"}), indirect=True)
+#: An object's ID on the token is a prefix of its key ID.
+ID_DIGITS = 40
 
 
 class Recording:
@@ -49,11 +58,11 @@ class Recording:
         assert outcome.succeeded == succeeds, outcome.message or outcome.screen
         return outcome
 
-    def attach_token(self) -> TokenHost:
-        """Give the host mail1 its recorded token, for modules and playbooks."""
+    def attach_token(self, hosts: Iterable[str] = ("mail1",)) -> TokenHost:
+        """Give hosts the recorded token of mail1, for modules and playbooks."""
         directory = self.directory / "mail1/hsm"
         environment = {"SOFTHSM2_CONF": str(directory / "softhsm2.conf")}
-        self.token_environments["mail1"] = environment
+        self.token_environments = dict.fromkeys(hosts, environment)
         store = tokens.Store(directory, tokens.SOFTHSM, environment, {"pin": self.facts["pin"]})
         return TokenHost(store, "ops", self.directory / "mail1/state")
 

@@ -11,10 +11,7 @@ from faults import outside
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 
-from .recordings import Load
-
-#: An object's ID on the token is a prefix of its key ID.
-ID_DIGITS = 40
+from .recordings import ID_DIGITS, Load
 
 
 @pytest.mark.needs("softhsm2", "opensc")

@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Today's code reports and resolves the problems that a release noted (tests/released/write_status.py)."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from faults import outside
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+
+from .recordings import SINCE_1_2, Load, Recording
+
+pytestmark = SINCE_1_2
+
+
+def read_state(old: Recording, host: str) -> str:
+    """Return the state that the status reports for a host's only certificate."""
+    path = old.directory / "status.json"
+    old.play("status", keyops_status_file=str(path))
+    (row,) = [row for row in json.loads(path.read_text())["installed"] if row["host"] == host]
+    return row["state"]
+
+
+def test_a_certificate_from_a_banned_ca_is_replaced(load: Load) -> None:
+    old = load("banned-ca")
+    assert read_state(old, "web1") == "revoked"
+    old.play("rotate")
+    assert read_state(old, "web1") == "valid"
+
+
+def test_a_certificate_that_was_reported_as_revoked_is_replaced(load: Load) -> None:
+    old = load("reported-revocation")
+    assert read_state(old, "web1") == "revoked"
+    old.play("rotate")
+    assert "OK" in old.verify_certificate("web1/www.pem")
+
+
+def test_a_rollback_is_reported_until_the_rotation_succeeds(load: Load) -> None:
+    old = load("rollback")
+    assert read_state(old, "web1") == "rolled_back"
+    (old.directory / "web1/works").touch()
+    old.play("rotate")
+    assert read_state(old, "web1") == "valid"
+
+
+def test_a_key_without_a_certificate_is_known_to_be_present(load: Load) -> None:
+    with load("uncertified").open_vault() as vault:
+        (key,) = observed_keys.read_all(vault, ["web1"])["web1"].values()
+    assert key.certificate is None
+    assert key.seen
+
+
+def test_a_reassigned_key_is_not_exempt_like_a_departed_owners(load: Load) -> None:
+    assert read_state(load("reassigned"), "desk1") == "revoked"
+
+
+def test_a_request_against_the_policy_keeps_its_letters_and_is_carried_out(load: Load) -> None:
+    old = load("against-policy")
+    host = old.scene.machine("rescue")
+    letters = {path: path.read_text() for path in old.directory.rglob("*.letter.txt")}
+    rows = host.run("recovery_agents", recovery_groups=old.scene.groups())["results"]
+    approvals = [Path(row["files"][0]) for row in rows if row["step"] == "approve"]
+    assert len(approvals) == len(old.scene.agents)
+    for path in approvals:
+        assert path.read_text() == letters[path]
+        assert "This request is against the policy" in letters[path]
+
+    old.approve(old.facts["request_id"], "mail1")
+    old.scene.recover(host, old.facts["request_id"], old.facts["key_id"], "mail.key")
+    assert outside.key_id(host.folder / "mail.key") == old.facts["key_id"]
