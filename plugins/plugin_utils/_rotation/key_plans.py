@@ -59,6 +59,9 @@ class NextStep(enum.Enum):
     FINISH = "announced to its services"
 
 
+REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
+
+
 @dataclass(frozen=True)
 class KeyPlan:
     """The plan of one key.
@@ -70,6 +73,7 @@ class KeyPlan:
         problem: Why the key cannot proceed, with the remedy. The step is then ``NONE``.
         is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
         renews_successor: The successor's certificate is from another issuer than the desired one.
+        renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
     """
 
     state: str
@@ -81,11 +85,18 @@ class KeyPlan:
     is_urgent: bool = False
     renews_successor: bool = False
     is_banned: bool = False
+    renewable_reasons: tuple[Reason, ...] = ()
 
     @property
     def needs_order(self) -> bool:
         """Whether a certificate must be ordered even if the key or its successor has a valid one."""
         return self.step is NextStep.CERTIFY or self.renews_successor
+
+    def postpone_switch(self) -> KeyPlan:
+        """Return the plan for a key that must stay in use for now: at most its certificate is renewed."""
+        if self.step not in REPLACING_STEPS:
+            return self
+        return replace(self, step=NextStep.CERTIFY if self.renewable_reasons else NextStep.NONE)
 
     def describe_reasons(self) -> str:
         """Return the reasons as one clause."""
@@ -122,6 +133,8 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         is_urgent=has_expired or is_revoked or host.has_other_certificate or banned is not None,
         is_banned=banned is not None,
     )
+    if options.can_certify and not (banned or is_revoked):
+        plan = replace(plan, renewable_reasons=tuple(reason for reason in certificate_reasons if not reason.futility))
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)

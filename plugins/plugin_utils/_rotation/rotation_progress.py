@@ -78,6 +78,7 @@ class KeyProgress:
         is_shown: Its plan has been printed.
         not_notified: By name, why a service of the key was not notified.
         awaited: The hosts of its shared HSM for which its switch waits.
+        postponement: Why that switch is left to a later run, with the remedy.
     """
 
     outcome: str = ""
@@ -92,6 +93,7 @@ class KeyProgress:
     is_shown: bool = False
     not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)
+    postponement: str | None = None
 
 
 @dataclass

@@ -151,7 +151,9 @@ class RotationState:
         """Plan the keys from their latest inspection."""
         inspected = [self._describe(key) for key in self.list_open(keys)]
         for planned in self.build_plans(inspected):
-            self.planned[planned.key] = planned
+            is_postponed = self.progress.of(planned.key).postponement is not None
+            plan = planned.plan.postpone_switch() if is_postponed else planned.plan
+            self.planned[planned.key] = replace(planned, plan=plan)
 
     def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
         """Return the plans of these keys, without keeping them."""

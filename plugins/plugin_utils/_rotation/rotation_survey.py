@@ -253,7 +253,8 @@ def _was_renewed_by_tasks(state: RotationState, planned: PlannedKey) -> bool:
     progress = state.progress.of(planned.key)
     if progress.asked is None or progress.is_replaced:
         return False
-    return planned.row["state"] == "current" and state.connection.fingerprints[planned.key] != progress.asked
+    stays_in_use = planned.row["state"] == "current" or progress.postponement is not None
+    return stays_in_use and state.connection.fingerprints[planned.key] != progress.asked
 
 
 def must_wait(state: RotationState, peers: Peers) -> bool:

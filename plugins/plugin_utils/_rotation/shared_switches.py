@@ -13,12 +13,14 @@ The role makes three passes. Each starts when all hosts have finished the last, 
 - A sharer is a host that the vault knows to use the key, and whose item has the same ``shared_hsm``.
 - A host is ready only for this run, and only by its result of the second pass. So all hosts decide alike in the third.
 - A banned key is switched without the hosts that are not ready.
+- While any other switch waits, each host renews its due certificate for the key in use.
 - After a kill, the next run plans from the token and from each host's agreement (module_utils/_rotation/key_switch.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
@@ -31,10 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import t
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     fresh_successors,
+    rotation_preparation,
     switch_guard,
     switching,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import REPLACING_STEPS, NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
@@ -44,8 +47,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
-
-_REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
 
 
 def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None:
@@ -60,9 +61,9 @@ def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None
             progress.shared_pass = SWITCHING_PASS
 
     for key in _list_shared(state):
-        if peers.exist and not is_in_lockstep and key.plan.step in _REPLACING_STEPS and not key.plan.is_banned:
+        if peers.exist and not is_in_lockstep and key.plan.step in REPLACING_STEPS and not key.plan.is_banned:
             progress.fail(key.key, _explain_strategy(key))
-        elif not state.host.check_mode:
+        elif not (state.host.check_mode or progress.of(key.key).postponement):
             _catch_up(state, key)
 
 
@@ -139,7 +140,7 @@ def _name_switch(state: RotationState, key: PlannedKey) -> str:
 
 
 def decide(state: RotationState, peers: Peers) -> None:
-    """In the last pass, release the shared keys whose hosts are all ready for the switch, and stop the others."""
+    """In the last pass, release the shared keys whose hosts are all ready for the switch, and postpone the others."""
     if state.host.vault is None or state.progress.shared_pass != SWITCHING_PASS:
         return
     for key in _list_shared(state):
@@ -163,12 +164,12 @@ def _is_prepared(state: RotationState, key: PlannedKey) -> bool:
     """Return whether this host has all that it needs for a key's successor; in check mode, whether it would have."""
     progress = state.progress.of(key.key)
     if state.host.check_mode and progress.outcome == "rotated":
-        return key.plan.step in _REPLACING_STEPS
+        return key.plan.step in REPLACING_STEPS
     return key.plan.step is NextStep.SWITCH and not (progress.is_replaced or state.is_waiting_for_issuer(key.key))
 
 
 def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[str], peers: Peers) -> bool:
-    """Stop a key if one of its hosts is not ready, and return whether that is so."""
+    """Postpone a key's switch if one of its hosts is not ready, and return whether that is so."""
     switch = _name_switch(state, key)
     batch = set(peers.batch)
     absent = [host for host in sharers if host not in batch]
@@ -179,16 +180,57 @@ def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[s
         unready = [state.host.name]  # it got ready too late, so the others may already have stopped
 
     has_switched = not state.host.check_mode and state.progress.shared[key.key] == key.row["key_id"]
-    message = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
     progress = state.progress.of(key.key)
+    progress.postponement = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
     progress.awaited = sorted([*absent, *unready])
-    if key.plan.is_urgent or any(reason.is_overdue for reason in key.plan.reasons):
-        state.progress.fail(key.key, RotationRefused(f"{message}. It is overdue: {key.plan.describe_reasons()}"))
+    if key.plan.renewable_reasons:
+        _plan_renewal(state, key)
+    else:
+        _report_postponement(state, key)
+    return True
+
+
+def _plan_renewal(state: RotationState, key: PlannedKey) -> None:
+    """Have the run start over for the key in use. What it has recorded so far concerns the successor."""
+    progress = state.progress.of(key.key)
+    progress.outcome = "waiting"
+    progress.is_replaced = False
+    progress.asked = None
+    state.prepared.discard(key.key)
+    state.plan([key.key])
+
+
+def renew_postponed(state: RotationState) -> None:
+    """Renew the due certificates of the keys that stay in use because their switches wait."""
+    if any(state.progress.of(key.key).postponement for key in state.select(NextStep.CERTIFY)):
+        rotation_preparation.prepare(state)
+
+
+def _report_postponement(state: RotationState, key: PlannedKey) -> None:
+    """Stop a key whose switch waits. That is a failure if it is overdue for a reason that no renewal has ended."""
+    progress = state.progress.of(key.key)
+    plan = key.plan
+    message = str(progress.postponement)
+    if progress.outcome == "renewed":
+        remaining = tuple(reason for reason in plan.reasons if reason not in plan.renewable_reasons)
+        plan = replace(plan, reasons=remaining, is_urgent=False)
+        message += f". The certificate of the key in use {'would be' if state.host.check_mode else 'was'} renewed"
+
+    if plan.is_urgent or any(reason.is_overdue for reason in plan.reasons):
+        state.progress.fail(key.key, RotationRefused(f"{message}. It is overdue: {plan.describe_reasons()}"))
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
         state.warnings.append(f"{escape_controls(state.host.name)}: {message}")
-    return True
+
+
+def _report_renewed(state: RotationState) -> None:
+    """Report the postponed switches of the keys whose renewal needs neither their issuer nor their services again."""
+    requests = state.progress.requests
+    for key in _list_shared(state):
+        has_request = key.key in requests.served or state.is_waiting_for_issuer(key.key)
+        if state.progress.of(key.key).postponement and not (has_request and requests.resumes):
+            _report_postponement(state, key)
 
 
 def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
@@ -228,6 +270,7 @@ def end_task(state: RotationState) -> None:
     """State for which switches this host is ready, and ask for the next pass if this one is finished."""
     progress = state.progress
     if progress.shared_pass == SWITCHING_PASS:
+        _report_renewed(state)
         return
 
     progress.shared = dict.fromkeys(progress.shared, "")

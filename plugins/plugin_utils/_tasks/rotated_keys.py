@@ -214,6 +214,7 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     _record_owners(state)
     shared_switches.agree(state)
     shared_switches.decide(state, peers)
+    shared_switches.renew_postponed(state)
     has_ended = rotation_steps.switch(state)  # 5
     state.connection.send_deferred()
     has_finished = rotation_steps.finish(state)

@@ -80,6 +80,11 @@ class Cluster:
     def read_served(self, host):
         return read_key_id(host.manager.get_served_path(self.name))
 
+    def count_days_left(self, host):
+        """Return for how many days the certificate that a host's service presents is still valid."""
+        certificate = x509.load_pem_x509_certificate(host.manager.get_served_path(self.name).read_bytes())
+        return (certificate.not_valid_after_utc - self.world.clock.now()).days
+
     def assert_replaced(self, old_id):
         """Check that all hosts serve one new key, and that only a decryption key is kept."""
         keys = self.read_keys()
@@ -120,14 +125,64 @@ def test_hosts_get_one_key_and_replace_it_together(simulation, name):
     assert "is stored in 2 locations" not in cluster.run("audit").output
 
 
-def test_switch_waits_for_a_host_outside_the_run_and_fails_once_overdue(simulation):
+def test_switch_waits_for_a_host_outside_the_run_and_the_certificate_is_renewed(simulation):
     cluster, key_id = start(simulation, days=61)
     cluster.run("rotate", "host2")  # even a host that was ready in an earlier run must take part
     assert "waits for host2 (outside" in cluster.run("rotate", "host1").screen
 
-    simulation.world.clock.advance(days=20)
-    assert "It is overdue" in cluster.play("rotate", "host1", check_mode=True).message
-    assert cluster.read_keys()[cluster.name] == key_id
+    assert cluster.read_keys()[cluster.name] == cluster.read_served(cluster.hosts[0]) == key_id
+    assert cluster.count_days_left(cluster.hosts[0]) > 80
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("is_ca_on_controller", "last_days"), [(True, 1), (False, 85), (True, 100)])
+@BOTH_KEYS
+def test_certificates_stay_valid_until_an_absent_host_returns(simulation, name, is_ca_on_controller, last_days):
+    simulation.world.is_ca_on_controller = is_ca_on_controller
+    cluster = Cluster(simulation, name, size=3)
+    cluster.set_options(certificate_on_token=True)
+    key_id = cluster.provision()
+    for days in (61, 95):
+        simulation.world.clock.advance(days=days)
+        assert "in use would be renewed" in cluster.run("rotate", "host1,host2", check_mode=True).screen
+        assert "in use was renewed" in cluster.run("rotate", "host1,host2").screen
+        for host in cluster.hosts[:2]:
+            assert cluster.read_served(host) == key_id
+            assert cluster.count_days_left(host) > 80
+    assert not cluster.run("rotate", "host1,host2").changed
+
+    simulation.world.clock.advance(days=last_days)
+    successor_id = cluster.read_keys()[f"{name}.next"]
+    cluster.run("rotate")
+    for host in cluster.hosts:
+        assert cluster.read_served(host) == successor_id
+        assert cluster.count_days_left(host) > 80
+
+
+@pytest.mark.full
+def test_waiting_switch_fails_for_an_overdue_key_after_renewing_its_certificate(simulation):
+    cluster, key_id = start(simulation, days=85)
+    policy = {"usages": {"authentication": {"originator_usage_period": "60d"}}}
+
+    for check_mode in (True, False):
+        outcome = cluster.play("rotate", "host1", check_mode, keyops_policy=policy)
+        assert "It is overdue: its usage period" in outcome.message
+    assert cluster.read_served(cluster.hosts[0]) == key_id
+    assert cluster.count_days_left(cluster.hosts[0]) > 80
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("fault", [("outage", "services"), *(("kill", step) for step in range(3, 20, 4))], ids=str)
+def test_interrupted_renewal_during_a_waiting_switch_is_completed(simulation, fault):
+    cluster, key_id = start(simulation, days=30)
+    cluster.run("rotate", "host1", keyops_rotate_key_ids=[key_id])
+    simulation.world.clock.advance(days=35)
+    assert not cluster.play("rotate", "host1", fault=Fault(*fault)).succeeded
+
+    cluster.run("rotate", "host1")
+    assert cluster.count_days_left(cluster.hosts[0]) > 80
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
 
 
 @pytest.mark.full
