@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_ke
 
 #: The playbook retire_host sets this variable: all hosts of its play give up their keys.
 _RETIRES_PLAY_HOSTS = "__keyops_retires_play_hosts"
+_REMOVES_DELIVERED = "__keyops_removes_delivered"
 
 
 class ActionModule(LifecycleAction):
@@ -31,5 +32,8 @@ class ActionModule(LifecycleAction):
     may_make_vault = True
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        retiring = self._variables["ansible_play_hosts"] if self._variables.get(_RETIRES_PLAY_HOSTS) else ()
-        return run(task, retiring=retiring)
+        if self._variables.get(_RETIRES_PLAY_HOSTS):
+            return run(task, retiring=self._variables["ansible_play_hosts"], occasion="retirement")
+        if self._variables.get(_REMOVES_DELIVERED):
+            return run(task, occasion="delivery")
+        return run(task)

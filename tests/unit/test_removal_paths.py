@@ -321,8 +321,12 @@ def test_the_search_finds_other_spellings(source):
     assert any(DESTRUCTIVE.fullmatch(name) for _scope, name, _is_called in _list_references(source))
 
 
-def test_only_authorize_creates_a_permit():
-    assert _find_callers("Permit") == {(KEY_REMOVAL, "authorize")}
+def test_only_grant_creates_a_permit():
+    assert _find_callers("Permit") == {(KEY_REMOVAL, "grant")}
+
+
+def test_only_listed_code_obtains_a_permit_without_the_check_of_archives():
+    assert _find_callers("grant") == {(KEY_REMOVAL, "authorize")}
 
 
 def test_each_function_of_key_removal_that_destroys_checks_its_permit():
@@ -337,7 +341,7 @@ def test_only_private_key_authorizes_with_a_confirmation():
             is_authorize = isinstance(node, ast.Call) and ast.unparse(node.func).endswith("authorize")
             if is_authorize and not ast.unparse(node).endswith("confirmed={})"):
                 confirming.add((file, scope))
-    assert confirming == {("module_utils/_tasks/private_key.py", "_add_permit")}
+    assert confirming == {("module_utils/_generation/permits.py", "add_permit")}
 
 
 def test_only_removal_check_supplies_the_confirmation():

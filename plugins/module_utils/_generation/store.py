@@ -96,7 +96,7 @@ class PlannedAction:
 
     Attributes:
         action: ``create``, ``keep``, ``adjust`` (``needs_adjustment``), ``replace``, ``remove``, ``none``, ``lose``
-            (an archived key is missing, so nothing is done), or ``leave`` (other hosts use a key to remove).
+            (an archived key is missing, so nothing is done), or ``leave`` (a key to remove has to stay).
         removal, permit: For ``replace`` and ``remove``, the risk of destroying the existing key, and the permission.
     """
 

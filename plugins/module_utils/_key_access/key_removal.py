@@ -3,11 +3,13 @@
 
 """The only code on a host that removes or overwrites what may be the last copy of a private key.
 
-1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py).
+1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py), and whether it is a
+   CA's (_usage/ca_evidence.py).
 2. For a key that may have, the flow asks the controller, which confirms the archive only if the current agents can
    recover it (plugin_utils/_status/removal_check.py). If the task has a vault, the controller must also find no other
    user of a key on a token (plugin_utils/_archive/token_removal.py).
-3. ``authorize`` decides, and returns a ``Permit``.
+3. ``authorize`` refuses a key that lacks that confirmation. It returns a ``Permit`` only if removal_reasons.py finds a
+   reason to destroy the key.
 4. The functions that destroy take a ``Permit``.
 
 tests/unit/test_removal_paths.py fails for any other code that could destroy a key.
@@ -17,13 +19,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING, can_only_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
 if TYPE_CHECKING:
@@ -61,6 +65,7 @@ class Removal:
         sealed_key: The digest of the sealed key in this host's receipt, or None.
         is_signing_key: Whether the key has a bound or declared signing usage, so that it cannot be archived.
         is_due_predecessor: Whether retention or a compromise removes it, so that ``old_keys`` waives its archive.
+        is_ca: Whether its usage or one of its certificates shows that it is a CA's.
     """
 
     key: str
@@ -70,6 +75,7 @@ class Removal:
     is_signing_key: bool
     is_waived: bool
     is_due_predecessor: bool = False
+    is_ca: bool = False
 
     @property
     def needs_archive(self) -> bool:
@@ -79,9 +85,10 @@ class Removal:
 
 @dataclass(frozen=True)
 class Permit:
-    """The permission to destroy one key. Only ``authorize`` creates one."""
+    """The permission to destroy one key. Only ``grant`` creates one."""
 
     key_id: str
+    reason: removal_reasons.Reason
 
 
 @dataclass(frozen=True)
@@ -123,9 +130,23 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
                 sealed_key=receipt.sealed_key if receipt else None,
                 is_signing_key=usage in SIGNING,
                 is_waived=candidate.is_waived,
+                is_ca=_is_ca(candidate, evidence[index]),
             )
         )
     return removals
+
+
+def _is_ca(candidate: Candidate, evidence: Sequence[Evidence]) -> bool:
+    """Return whether a key's usage, or any of its certificates, is a CA's."""
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
+
+    if ca_evidence.USAGE in (candidate.facts.bound_usage, candidate.declared_usage):
+        return True
+    for item in evidence:
+        for found in item.own_certificates:
+            if ca_evidence.is_ca_certificate(found.is_authority, found.key_usage, found.extended_key_usage):
+                return True
+    return False
 
 
 def _gather_evidence(
@@ -143,7 +164,9 @@ def _gather_evidence(
     subjects: list[tuple[int, evidence_gathering.KeyToExamine]] = []
     for index, candidate in enumerate(candidates):
         evidence[index] = []
-        if not encryption_evidence.depends_on_certificates(candidate.facts, candidate.declared_usage):
+        is_decisive = encryption_evidence.depends_on_certificates(candidate.facts, candidate.declared_usage)
+        # The certificates of a key whose type only signs may still show that it is a CA's.
+        if not is_decisive and not can_only_sign(candidate.facts.algorithm):
             evidence[index].append(Evidence(candidate.facts, candidate.declared_usage))
             continue
 
@@ -151,8 +174,9 @@ def _gather_evidence(
         try:
             certificates = evidence_gathering.read_named_certificates(existing_paths)
         except (FileError, FormatError) as error:
-            unreadable[index] = f"its certificate or CSR cannot be read, and may allow encryption: {error}"
-            continue
+            certificates = ()
+            if is_decisive:
+                unreadable[index] = f"its certificate or CSR cannot be read, and may allow encryption: {error}"
         certificates += tuple(candidate.embedded)
         for path in candidate.paths or [""]:
             subject = evidence_gathering.KeyToExamine(candidate.facts, path, candidate.declared_usage, certificates)
@@ -164,10 +188,11 @@ def _gather_evidence(
     return evidence, unreadable
 
 
-def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
-    """Return the authorization to remove or overwrite a key, unless it must be archived first.
+def authorize(removal: Removal, known: Circumstances, confirmed: Mapping[str, str]) -> Permit | None:
+    """Return the permission to remove or overwrite a key, or None if there is no reason to destroy it.
 
     Args:
+        known: What the caller has established in addition to ``removal``.
         confirmed: By key ID, the digest of the archived copy that the controller has verified. It must equal the one
             that this host stored when archiving the key: neither is enough alone.
 
@@ -181,7 +206,23 @@ def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
             "archive is not confirmed, so it is neither removed nor replaced. Archive it with key_archive, or give "
             "destroy_unarchived: true to destroy it permanently"
         )
-    return Permit(removal.key_id)
+    circumstances = replace(
+        known,
+        is_ca=known.is_ca or removal.is_ca,
+        only_signs=removal.reason is None,
+        is_loss_accepted=removal.is_waived,
+        is_recoverable=is_confirmed,
+    )
+    return grant(removal.key_id, circumstances)
+
+
+def grant(key_id: str, circumstances: Circumstances) -> Permit | None:
+    """Return the permission to destroy a key, or None if there is no reason to.
+
+    No archive is checked, so a key that may be the last copy of one that was in use goes through ``authorize``.
+    """
+    reason = removal_reasons.find_reason(circumstances)
+    return Permit(key_id, reason) if reason else None
 
 
 def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile | None = None) -> None:

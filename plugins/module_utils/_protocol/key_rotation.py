@@ -69,6 +69,8 @@ class PredecessorRow(TypedDict):
     replaced: str | None
     #: No evidence suggests that it has encrypted data.
     signs: bool
+    #: Its usage or its certificate shows that it is a CA's.
+    is_ca: bool
     #: The digest of the sealed key in this host's receipt.
     archived: str | None
     modified: str
@@ -121,6 +123,10 @@ class InspectionRow(CurrentCertificate):
     needs_archive: bool
     #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
     obstacle: str | None
+    #: Its store cannot keep the key in use as a predecessor.
+    is_lost_at_switch: bool
+    #: As for a predecessor; it is determined only with ``is_lost_at_switch``.
+    is_ca: bool
     old: list[PredecessorRow]
 
 
@@ -165,7 +171,16 @@ class CertificateVerdict(TypedDict, total=False):
     problem: str | None
 
 
-class SwitchRequest(TypedDict):
+class OldKeyFacts(TypedDict, total=False):
+    """What only the controller knows about the keys that a step may destroy."""
+
+    #: The IDs of the banned keys.
+    banned: list[str]
+    #: The IDs of the CAs' keys, including those that only an issuer shows to be one.
+    ca_keys: list[str]
+
+
+class SwitchRequest(OldKeyFacts):
     """The relay to the step ``switch``."""
 
     #: By key ID, the digest of the successor's sealed key.
@@ -174,7 +189,7 @@ class SwitchRequest(TypedDict):
     verdicts: dict[str, CertificateVerdict]
 
 
-class _SharedKeys(TypedDict, total=False):
+class _SharedKeys(OldKeyFacts, total=False):
     """The IDs of the old keys on tokens that other hosts may use."""
 
     shared: list[str]

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ExistingKeyItem,
@@ -14,6 +14,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+#: Why a task's items destroy keys: the operator has written them, or a run has derived them for one of the others.
+Occasion = Literal["request", "delivery", "retirement", "retention", "discarding"]
 
 
 class KeyItem(ExistingKeyItem):
@@ -103,10 +106,16 @@ class ProvisionRequest(TypedDict, total=False):
     confirmed: dict[str, str]
     #: The IDs of the keys on tokens that no other host has. If it is given, no other key on a token is destroyed.
     unshared: list[str]
+    #: By default ``request``.
+    occasion: Occasion
+    #: For the step ``confirmed``: those of the ``undecided`` keys that are banned.
+    banned: list[str]
+    #: For the step ``confirmed``: those of the ``undecided`` keys that the vault knows to have been in use.
+    used: list[str]
 
 
 class ProvisionReply(TypedDict, total=False):
-    """The relay from the host. With any of the first four members, nothing was changed."""
+    """The relay from the host. With any of the first five members, nothing was changed."""
 
     #: By key ID, the usage of each receipt without a location that may belong to a missing key.
     unlocated: dict[str, str]
@@ -114,6 +123,8 @@ class ProvisionReply(TypedDict, total=False):
     unconfirmed: list[UnconfirmedRemoval]
     #: By key reference, the ID of each key on a token that is destroyed only if it is ``unshared``.
     on_tokens: dict[str, str]
+    #: The IDs of the keys for which the vault's notes decide whether there is a reason to destroy them.
+    undecided: list[str]
     #: The rows are a prediction.
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).

@@ -64,6 +64,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         modified = current.modified or max(replacement_times.values(), default=predecessors.UNKNOWN_TIME)
     next_key_id = successor.facts.key_id if successor else None
     next_receipt = _receipts.read_receipt(state_dir, next_key_id) if next_key_id else None
+    unkept = current if current and not switch and not store.can_keep(rotation, current) else None
 
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
@@ -87,6 +88,8 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
         "obstacle": switch_obstacles.find(store, rotation, current) if current and not switch else None,
+        "is_lost_at_switch": unkept is not None,
+        "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
         "old": predecessors.build_rows(store, rotation, replacement_times, state_dir, warnings),
     }
 

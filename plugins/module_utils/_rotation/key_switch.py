@@ -24,7 +24,7 @@ its record of a switch which the store has noted.
 To finish, the new key must be active and valid. Step 5 is repeated; then an old signing key is removed with its CSR,
 and last the record of the pending switch. Only a key that this host has recorded as replaced (replaced_keys.py) is
 removed, and a declared usage alone destroys no key: the key must be known to sign, and no evidence (key_removal.py) may
-show that it could have encrypted. The old certificate is always kept.
+show that it could have encrypted. A CA's key stays unless it is banned. The old certificate is always kept.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from collections.abc import Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import AnnouncedRequest, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
@@ -200,12 +200,10 @@ def finish(
     is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
     if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
         reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
-        if reason is None:
-            reason = _remove_signing_key(store, rotation, old, state_dir)
-        if reason is None:
+        if reason is not None:
+            _warn_of_kept_key(rotation, old, reason, warnings)
+        elif _remove_signing_key(store, rotation, old, state_dir, warnings):
             old = None
-        elif not old.may_encrypt(rotation.item["usage"]):
-            warnings.append(f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}")
     rotation_files.remove_pending_switch(state_dir, pending.key)
     return _build_changed_row(rotation, "current", pending, old is not None)
 
@@ -225,19 +223,30 @@ def _find_reason_to_keep(pending: PendingSwitch, key_id: str, state_dir: str, re
     return None
 
 
-def _remove_signing_key(store: RotatingStore, rotation: Rotation, old: StoredKey, state_dir: str) -> str | None:
-    """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
-    removal = predecessors.inspect_removal(old, rotation.item, state_dir)
-    if removal.needs_archive:
-        return removal.reason
+def _warn_of_kept_key(rotation: Rotation, old: StoredKey, reason: str, warnings: list[str]) -> None:
+    """Warn that an old key stays, unless that is expected because it decrypts."""
+    if not old.may_encrypt(rotation.item["usage"]):
+        warnings.append(f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}")
 
-    permit = key_removal.authorize(removal, confirmed={})
+
+def _remove_signing_key(
+    store: RotatingStore, rotation: Rotation, old: StoredKey, state_dir: str, warnings: list[str]
+) -> bool:
+    """Remove a replaced key and its CSR if that is permitted, and return whether they are removed."""
+    removal = predecessors.inspect_removal(old, rotation.item, state_dir)
+    if removal.reason is not None:
+        _warn_of_kept_key(rotation, old, removal.reason, warnings)
+        return False
+    permit = key_removal.authorize(removal, rotation.describe_replaced(removal.key_id), confirmed={})
+    if permit is None:
+        warnings.append(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
+        return False
     # The certificate is kept: it is public, and verifies the key's signatures.
     if rotation.item["request"]:
         base_path = rotation_files.build_base_path(rotation.item, "request")
         safe_files.remove(build_predecessor_name(base_path, old.facts.key_id))
     store.remove_predecessor(rotation, old, permit)
-    return None
+    return True
 
 
 def _build_unchanged_row(rotation: Rotation) -> Row:

@@ -40,12 +40,14 @@ def build_rows(
                 f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
         sealed_key = read_sealed_key_digest(old.facts, state_dir)
+        # An archived key may have encrypted data, so the evidence need not be searched for each of many.
+        removal = None if sealed_key else inspect_removal(old, rotation.item, state_dir)
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
             replaced=replaced,
-            # An archived key may have encrypted data, so the evidence need not be searched for each of many.
-            signs=sealed_key is None and inspect_removal(old, rotation.item, state_dir).reason is None,
+            signs=removal is not None and removal.reason is None,
+            is_ca=removal is not None and removal.is_ca,
             archived=sealed_key,
             modified=old.modified or UNKNOWN_TIME,
         )

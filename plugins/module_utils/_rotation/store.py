@@ -17,9 +17,10 @@ from typing import Protocol, runtime_checkable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, OldKeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     PendingSwitch,
     RotationPaths,
@@ -64,6 +65,7 @@ class Rotation:
         problem: Why the successor cannot be activated yet.
         agreed_switch: The switch of a shared key for which this host has recorded that it is ready, or an unfinished
             one that only the store has recorded. The host takes it over once its new key is in use.
+        old_key_facts: What the controller knows about the keys that this call may destroy.
     """
 
     item: KeyItem = field(repr=False)
@@ -72,6 +74,15 @@ class Rotation:
     pending_switch: PendingSwitch | None
     problem: str | None = None
     agreed_switch: PendingSwitch | None = None
+    old_key_facts: OldKeyFacts = field(default_factory=OldKeyFacts)
+
+    def describe_replaced(self, key_id: str) -> Circumstances:
+        """Return the circumstances of an old key, once the caller has proven its successor."""
+        return Circumstances(
+            is_ca=key_id in self.old_key_facts.get("ca_keys", ()),
+            is_banned=key_id in self.old_key_facts.get("banned", ()),
+            is_superseded=True,
+        )
 
     @property
     def location(self) -> str:
@@ -148,6 +159,10 @@ class RotatingStore(Protocol):
     def read_predecessor(self, rotation: Rotation, key_id: str) -> StoredKey | None:
         """Return the key that is at the location of this predecessor, or None."""
         return next((key for key in self.list_predecessors(rotation, []) if key.facts.key_id == key_id), None)
+
+    def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
+        """Return whether the key in use would remain as a predecessor after a switch."""
+        return True
 
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Raise FileError or OptionError if no successor could replace the key in use."""

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -54,15 +55,16 @@ def run(task: _Task) -> AnyFlowResult:
         if task.step in (protocol.AGREE.name, protocol.SWITCH.name):
             request = task.read_relay(protocol.SWITCH)
             validated_items = [rotation_relay.add_verdict(item, request) for item in items]
-            keys = _inspect_keys(task, validated_items, state_dir, stack)
+            keys = _add_facts(_inspect_keys(task, validated_items, state_dir, stack), request)
             for store, rotation in keys:
                 key_switch.check_may_switch(store, rotation, state_dir, request["confirmed"])
             if task.step == protocol.AGREE.name:
                 return _agree(keys, state_dir, task.check_mode)
             return _switch(keys, state_dir)
         if task.step == protocol.ANNOUNCED.name:
-            keys = _inspect_keys(task, items, state_dir, stack)
-            return _finish(keys, task.read_relay(protocol.ANNOUNCED), state_dir)
+            announcement = task.read_relay(protocol.ANNOUNCED)
+            keys = _add_facts(_inspect_keys(task, items, state_dir, stack), announcement)
+            return _finish(keys, announcement, state_dir)
     raise OptionError("step: this module is called by its action plugin only")
 
 
@@ -78,6 +80,10 @@ def _inspect_keys(task: _Task, items: Sequence[protocol.KeyItem], state_dir: str
     if len(set(paths)) != len(paths):
         raise OptionError(f"keys: two items name the same file; {offer('name it once', 'correct')}")
     return keys
+
+
+def _add_facts(keys: _Keys, facts: protocol.OldKeyFacts) -> _Keys:
+    return [(store, replace(rotation, old_key_facts=facts)) for store, rotation in keys]
 
 
 def _report(task: _Task, keys: _Keys, state_dir: str) -> FlowResult[protocol.InspectionReply, protocol.InspectionRow]:

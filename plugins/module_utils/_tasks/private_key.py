@@ -7,7 +7,7 @@
 2. Have each store find its existing keys (_generation/store.py).
 3. Decide what to do with each key (key_plan.py).
 4. Ask the controller about keys that may be destroyed only if their archive is confirmed, or only if no other host
-   uses them (key_removal.py). Nothing is changed until it has answered.
+   uses them (key_removal.py). Nothing is changed until it has answered. A key without a permit stays (permits.py).
 5. Generate and write each missing key completely or not at all. Tokens come first, since they refuse more often.
 6. Report the keys that then exist.
 
@@ -23,7 +23,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report, permits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     add_removals,
     decide,
@@ -108,13 +108,13 @@ def _provision(
     if question is not None:
         rows = [key_report.report_unchanged(decision) for decision in decisions]
         return FlowResult(False, rows, relay=question)
-    question = _ask_for_confirmation(decisions, task.step, "unshared" in request)  # 4
+    question = _ask_for_confirmation(decisions, task.step, request)  # 4
     if question is not None:
         return FlowResult(False, _report_pending(decisions, request), relay=question)
 
     if "unshared" in request:
         decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
-    decisions = [_add_permit(decision, request.get("confirmed", {})) for decision in decisions]
+    decisions = [permits.add_permit(decision, request) for decision in decisions]
     if request.get("announce") and not task.check_mode:
         rows = [key_report.report_predicted(decision).row for decision in decisions]
         if any(row["changed"] for row in rows):
@@ -255,18 +255,15 @@ def _build_signing_proofs(specs: Sequence[KeySpec], stores: _Stores, key_ids: li
 
 
 def _ask_for_confirmation(
-    decisions: Sequence[PlannedAction], step: str | None, checks_users: bool
+    decisions: Sequence[PlannedAction], step: str | None, request: protocol.ProvisionRequest
 ) -> protocol.ProvisionReply | None:
-    """Return a request that the controller confirm the destruction of keys, or None if needless.
-
-    Args:
-        checks_users: The controller can find out which other hosts have a key on a token.
-    """
+    """Return a request that the controller confirm the destruction of keys, or None if needless."""
     if step == protocol.CONFIRMED.name:
         return None
     if step is not None:
         raise OptionError("step: is internal and set by the collection only; leave it out")
 
+    checks_users = "unshared" in request
     question = protocol.ProvisionReply()
     for decision in decisions:
         removal = decision.removal
@@ -274,6 +271,8 @@ def _ask_for_confirmation(
             question.setdefault("unconfirmed", []).append(_describe_removal(removal))
         if removal and checks_users and decision.spec.kind.capabilities.can_be_shared_by_hosts:
             question.setdefault("on_tokens", {})[removal.key] = removal.key_id
+        if removal and permits.depends_on_vault(removal, request):
+            question.setdefault("undecided", []).append(removal.key_id)
     return question or None
 
 
@@ -304,13 +303,3 @@ def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemov
         is_signing_key=removal.is_signing_key,
         is_waived=removal.is_waived,
     )
-
-
-def _add_permit(decision: PlannedAction, confirmed: Mapping[str, str]) -> PlannedAction:
-    """Authorize a planned action that destroys a key; raise NotArchivedRefused if the key must be archived first.
-
-    Other actions are returned unchanged. ``confirmed`` has the digests of verified archived copies, by key ID.
-    """
-    if decision.removal is None:
-        return decision
-    return replace(decision, permit=key_removal.authorize(decision.removal, confirmed))

@@ -45,6 +45,7 @@ class ControllerTask(Generic[OptionsT_co]):
         hosts: The names of all hosts in the inventory.
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
+        is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
         transport: Ansible's connection type; ``local`` is this machine.
@@ -68,6 +69,7 @@ class ControllerTask(Generic[OptionsT_co]):
     hosts: Sequence[str] = ()
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
+    is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
     transport: str = ""
@@ -115,6 +117,7 @@ class ControllerTask(Generic[OptionsT_co]):
             playbook_dir=self.playbook_dir,
             lockstep=self.lockstep,
             read_shared_keys=self.read_shared_keys,
+            is_issuer=self.is_issuer,
             show=self.show,
             warn=self.warn,
         )

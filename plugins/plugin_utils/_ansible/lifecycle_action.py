@@ -74,6 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     require_evaluated,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_issuers import DeclaredIssuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.guards import Guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -317,6 +318,7 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
+            is_issuer=partial(DeclaredIssuers(self._templar, self._variables).is_issuer, host),
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
             transport=self._transport,

@@ -39,6 +39,7 @@ class ManagedHost:
     playbook_dir: str
     lockstep: bool
     read_shared_keys: ReadSharedKeys = field(repr=False)
+    is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
 

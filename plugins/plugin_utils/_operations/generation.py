@@ -82,12 +82,16 @@ class Generation(KeyJob[protocol.KeyItem]):
         recovery_groups: Today's agents, who must be able to recover a decryption key before it is removed.
         unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
+        occasion: Why the items destroy keys (module_utils/_generation/permits.py).
+        stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
     """
 
     recovery_groups: Sequence[Any]
     placement: Placement
     unarchivable: Mapping[str, str] = field(default_factory=dict)
     retiring: Collection[str] = ()
+    occasion: protocol.Occasion = "request"
+    stolen: Collection[str] = ()
 
 
 def generate(job: Generation) -> Outcome[protocol.Row]:
@@ -280,6 +284,8 @@ def _call_host(
     host = job.host
     if job.placement.other_locations:
         relay = {**relay, "others": list(job.placement.other_locations)}
+    if job.occasion != "request":
+        relay = {**relay, "occasion": job.occasion}
     if host.vault is None:
         return job.call(protocol.PROVISION, relay or None), expected
 
@@ -307,7 +313,8 @@ def _confirm_removals(
     host = job.host
     unconfirmed = _read_unconfirmed(reply)
     on_tokens = _read_token_removals(job, reply)
-    if unconfirmed or on_tokens:
+    undecided = _read_undecided(reply)
+    if unconfirmed or on_tokens or undecided:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
 
@@ -316,6 +323,9 @@ def _confirm_removals(
         confirmed = removal_check.confirm(host.vault, job.recovery_groups, unconfirmed)
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
+        request["occasion"] = job.occasion
+        request["banned"] = sorted({*job.stolen, *bans.find(host.vault, undecided)}.intersection(undecided))
+        request["used"] = _select_used(host, undecided)
         if job.placement.other_locations:
             request["others"] = list(job.placement.other_locations)
         if host.vault is not None:
@@ -324,6 +334,26 @@ def _confirm_removals(
         warnings = [obstacle.explain_leaving() for obstacle in left.values()]
         reply = replace(reply, raw=add_warnings(reply.raw, warnings))
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+
+
+def _read_undecided(reply: _Reply) -> list[str]:
+    """Return the IDs of the keys whose permits depend on the vault's notes."""
+    key_ids = _get_relay(reply).get("undecided", [])
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(key_ids, list):
+            raise FormatError("they are not a list")
+        return [check_digest(key_id) for key_id in key_ids]
+
+
+def _select_used(host: ManagedHost, key_ids: Sequence[str]) -> list[str]:
+    """Return those of the keys that a rotation has replaced, or that were not registered as successors."""
+    if host.vault is None or not key_ids:
+        return []
+    used = {note["key_id"] for note in key_notes.read_replacements(host.vault, key_ids)}
+    for key_id in signing_register.find_registered(host.vault, key_ids):
+        if not KeyLocation.parse(signing_register.find_location(host.vault, key_id)).is_successor:
+            used.add(key_id)
+    return sorted(used)
 
 
 def _read_token_removals(job: Generation, reply: _Reply) -> dict[str, str]:

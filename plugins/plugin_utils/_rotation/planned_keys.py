@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     fresh_successors,
     key_plans,
     key_records,
+    old_ca_keys,
     predecessor_plans,
     switch_guard,
 )
@@ -156,6 +157,7 @@ def plan_all(
     host: str,
     inventory_hosts: Collection[str],
     read_shared_keys: ReadSharedKeys,
+    is_issuer: Callable[[str], bool],
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys))
@@ -164,7 +166,9 @@ def plan_all(
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
+    keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
+    planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
@@ -187,6 +191,21 @@ def plan_all(
             undeclared = _omit_declared(key.inspected, sharers[str(key.row["key_id"])], read_shared_keys)
             planned[index] = _plan(key.inspected, records, undeclared, criteria)
     return planned
+
+
+def _protect_ca(
+    key: PlannedKey, records: KeyRecords, criteria: Criteria, is_issuer: Callable[[str], bool]
+) -> PlannedKey:
+    """Plan a key again if its switch would destroy a CA's key. A certificate that is due is then renewed."""
+    if key.plan.step not in (key_plans.NextStep.PREPARE, key_plans.NextStep.SWITCH):
+        return key
+    refusal = old_ca_keys.find_switch_refusal(key.inspected.item, key.row, key.plan.is_banned, is_issuer)
+    if refusal is None:
+        return key
+    refused = _plan(key.inspected, records, None, criteria, refusal)
+    if refused.plan.problem is None:
+        return refused
+    return replace(refused, plan=replace(refused.plan, state=key.plan.state))
 
 
 def _omit_declared(key: InspectedKey, sharers: Sharers | None, read_shared_keys: ReadSharedKeys) -> Sharers | None:
@@ -296,7 +315,7 @@ def _plan(
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     warnings = list(plan.warnings)
     if not (key.is_delivered or key.leaves_old_key):
-        warnings.extend(predecessor_plans.list_warnings(row, records))
+        warnings.extend(predecessor_plans.list_warnings(row, records, criteria))
     return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
 
 

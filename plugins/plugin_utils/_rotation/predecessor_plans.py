@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     InspectionRow,
     KeyItem,
@@ -29,7 +30,9 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
         if item["old_keys"] == "keep":
             is_unwanted = False
         elif old["key_id"] in criteria.compromised:
-            is_unwanted = is_expendable(item, signs) or not signs
+            is_unwanted = is_expendable(item, signs) or not signs or old["is_ca"]
+        elif old["is_ca"]:
+            is_unwanted = False
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
             is_unwanted = not signs and _has_retention_expired(old, row, records, criteria)
@@ -57,11 +60,15 @@ def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_warnings(row: InspectionRow, records: KeyRecords) -> Iterator[str]:
+def list_warnings(row: InspectionRow, records: KeyRecords, criteria: Criteria) -> Iterator[str]:
     """Yield a warning for each predecessor that no rotation will remove: it only signs, or the key is missing."""
     for old in row["old"]:
+        if old["is_ca"] and old["key_id"] in criteria.compromised:
+            continue
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
+        elif old["is_ca"] and _is_fully_replaced(old, row):
+            yield removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
         elif only_signs(old, records.archived) and _is_fully_replaced(old, row):
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
 

@@ -34,6 +34,8 @@ _INSPECTION_FIELDS = {
     "foreign": bool,
     "has_public_files": bool,
     "is_restored": bool,
+    "is_lost_at_switch": bool,
+    "is_ca": bool,
     "old": list,
 }
 _INSPECTION_NULLABLE = (
@@ -57,7 +59,7 @@ _INSPECTION_NULLABLE = (
     "leaf",
     "other_key_id",
 )
-_PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool}
+_PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool, "is_ca": bool}
 _PREDECESSOR_NULLABLE = ("archived", "replaced")
 _RESULT_FIELDS = {"key": str, "state": str, "changed": bool}
 _RESULT_NULLABLE = ("key_id", "old_key_id", "old", "certificate", "problem")

@@ -158,8 +158,9 @@ class RotationState:
     def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
         """Return the plans of these keys, without keeping them."""
         criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
+        host = self.host
         return planned_keys.plan_all(
-            inspected, criteria, self.host.vault, self.host.name, self.host.all_names, self.host.read_shared_keys
+            inspected, criteria, host.vault, host.name, host.all_names, host.read_shared_keys, host.is_issuer
         )
 
     def accept_plans(self, keys: Iterable[str]) -> None:

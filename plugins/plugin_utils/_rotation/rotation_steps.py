@@ -10,8 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, RotationRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
@@ -134,7 +136,8 @@ def _run_rotation(
 
     def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
         inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
-        return operation(switching.Switching(state.host, items, state.expected, state.partners), inspection)
+        job = switching.Switching(state.host, items, state.expected, state.partners, state.criteria.compromised)
+        return operation(job, inspection)
 
     state.begin_step(keys)
     rows = state.run_isolated(state.list_items(keys), work)
@@ -172,11 +175,30 @@ def discard(state: RotationState) -> None:
         if row["next"] not in unsealed:
             removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
     state.begin_step(keys)
-    _remove(state, removals)
+    removed = _remove(state, removals, "discarding")
     state.end_step(keys)
+    for location in state.list_open(removals):
+        key = state.planned[location]
+        if key.row["next"] not in removed and key.plan.step is NextStep.DISCARD:
+            _wait_for_removal(state, key)
+            keys.remove(location)
     if state.host.check_mode:
         for location in keys:
             state.predict_rotation(location)
+
+
+def _wait_for_removal(state: RotationState, key: PlannedKey) -> None:
+    """Stop a key whose unusable successor the host has kept and named. That is a failure if the key cannot wait."""
+    if not key.plan.is_urgent:
+        progress = state.progress.of(key.key)
+        progress.outcome = "waiting"
+        progress.is_stopped = True
+        return
+    kept = removal_reasons.explain_kept(key.row["next"], str(key.row["next_key_id"]), is_ca=False)
+    remedy = offer(kept, "remove_file", path=key.row["next"])
+    state.progress.fail(
+        key.key, RotationRefused(f"It is not replaced, although {key.plan.describe_reasons()}. {remedy}")
+    )
 
 
 def _is_new_archive(row: key_archive.Row) -> bool:
@@ -198,12 +220,14 @@ def retire(state: RotationState) -> None:
         return
 
     state.connection.watch(state.list_items(removals))
-    removed = _remove(state, removals)
+    removed = _remove(state, removals, "retention")
     for due in removals.values():
         state.progress.removed += [old for old in due if old["key"] in removed]
 
 
-def _remove(state: RotationState, removals: Mapping[str, Sequence[Mapping[str, Any]]]) -> set[str]:
+def _remove(
+    state: RotationState, removals: Mapping[str, Sequence[Mapping[str, Any]]], occasion: private_key.Occasion
+) -> set[str]:
     """Remove successors or predecessors, given by the key to which they belong; return the removed locations."""
     items = []
     owners = {}
@@ -214,7 +238,9 @@ def _remove(state: RotationState, removals: Mapping[str, Sequence[Mapping[str, A
 
     def remove(some: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
         groups = state.params["recovery_groups"]
-        return generation.generate(generation.Generation(state.host, some, groups, state.build_placement()))
+        stolen = state.criteria.compromised
+        job = generation.Generation(state.host, some, groups, state.build_placement(), occasion=occasion, stolen=stolen)
+        return generation.generate(job)
 
     return {row["key"] for row in state.run_isolated(items, remove, owners) if row["changed"]}
 

@@ -6,7 +6,7 @@
 
 1. The host's keys are those of keyops_keys with their successors and predecessors, and any file with a key that the
    vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report. So do keys
-   on tokens that other hosts use (token_removal.py).
+   on tokens that other hosts use (token_removal.py), and the keys of CAs (retiring_cas.py).
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
    recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     compromise_report,
     ending_keys,
     host_keys,
+    retiring_cas,
     retiring_keys,
     revocations,
     shared_hsm_keys,
@@ -62,6 +63,7 @@ class _Plan:
         unrecoverable: A line for each earlier key that the current agents cannot recover.
         volumes: A line for each LUKS volume that has a disk key.
         shared: By location, why a key stays on its token.
+        ca_keys: A line for each CA's key that stays.
         staying, omissions: The other keys on the host, and what its search has skipped.
     """
 
@@ -72,6 +74,7 @@ class _Plan:
     unrecoverable: list[str] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
     shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
+    ca_keys: list[str] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -108,7 +111,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     plan = _Plan()
     for host in hosts:
         declared = read_declared(host) if read_declared and host in task.hosts else None
-        _plan_host(task, survey, search, states, host, retiring_keys.list_items_that_keep(declared), plan)  # 1, 2
+        _plan_host(task, survey, search, states, host, declared, plan)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
     if revoked.to_revoke and read_declared:
@@ -148,14 +151,15 @@ def _plan_host(
     search: HostSurvey,
     states: _States,
     host: str,
-    kept: Set[str],
+    declared: object,
     plan: _Plan,
 ) -> None:
     """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan.
 
     Args:
-        kept: The locations of the items whose old keys stay.
+        declared: The host's unvalidated ``keyops_keys``, if that is known.
     """
+    kept = retiring_keys.list_items_that_keep(declared)
     params = task.params
     proven = host_keys.list_proven(task.vault, survey, host)
     selection = retiring_keys.select(search, proven, params["expendable"])
@@ -170,7 +174,9 @@ def _plan_host(
     keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
     shared.update(successors)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
-    keys_to_remove = [item for item in keys_to_remove if item.key.path not in shared]
+    cas = retiring_cas.divide(task.vault, keys_to_remove, declared, task.is_issuer)
+    ca_ids = {str(item.key.key_id) for item in cas.kept}
+    keys_to_remove = [item for item in cas.to_remove if item.key.path not in shared]
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
     if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
@@ -182,7 +188,7 @@ def _plan_host(
     others = set(task.hosts) - {host}
     retiring = ending_keys.RetiringHost(host, proven, present, others, states.keys() - {host}, on_shared_hsms)
     keys = ending_keys.classify(task.vault, survey, retiring)
-    keys = replace(keys, ending=keys.ending - {successor.key_id for successor in successors.values()})
+    keys = replace(keys, ending=keys.ending - ca_ids - {successor.key_id for successor in successors.values()})
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, keys.ending))
 
     plan.keys_to_remove += keys_to_remove
@@ -191,6 +197,8 @@ def _plan_host(
     plan.omissions += selection.omissions
     plan.ending.update(keys.ending)
     plan.outliving.update(keys.outliving)
+    plan.outliving.update(dict.fromkeys(ca_ids, retiring_cas.OUTLIVING))
+    plan.ca_keys += [retiring_cas.explain_kept(item) for item in cas.kept if item.key.path not in shared]
     plan.outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
     for key_id in keys.ending:
         plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
@@ -224,6 +232,7 @@ def _format_report(
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Not removed, because other hosts use them", [shared.explain_leaving() for shared in plan.shared.values()]),
+        ("Not removed, because they are keys of CAs", plan.ca_keys),
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode),

@@ -64,7 +64,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     inspected = []
     for item, row in zip(items, rows):
         inspected.append(InspectedKey(item, planned_keys.build_options(item), row, advice.get(row["key"], {})))
-    planned = planned_keys.plan_all(inspected, criteria, task.vault, task.host, task.hosts, task.read_shared_keys)
+    planned = planned_keys.plan_all(
+        inspected, criteria, task.vault, task.host, task.hosts, task.read_shared_keys, task.is_issuer
+    )
 
     warnings = list(reply.warnings)
     for key in planned:

@@ -15,8 +15,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.generation import Generation, generate
 
 
-def run(task: ControllerTask[protocol.Options], retiring: Collection[str] = ()) -> TaskResult:
-    """Generate, keep, replace or remove the task's keys. ``retiring`` has the hosts that this run retires."""
+def run(
+    task: ControllerTask[protocol.Options], retiring: Collection[str] = (), occasion: protocol.Occasion = "request"
+) -> TaskResult:
+    """Generate, keep, replace or remove the task's keys. ``Generation`` describes the other arguments."""
     groups = task.params["recovery_groups"] or []
-    job = Generation(task.describe_host(), task.params["keys"], groups, Placement(task.expected), retiring=retiring)
+    placement = Placement(task.expected)
+    job = Generation(task.describe_host(), task.params["keys"], groups, placement, retiring=retiring, occasion=occasion)
     return generate(job).report()

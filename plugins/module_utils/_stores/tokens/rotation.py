@@ -10,7 +10,8 @@ predecessor.
   briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
   Meanwhile, the token has a note of which key is the new one (switch_notes.py).
 - An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor works under
-  the label, and only if it can have done nothing but sign. Any other old key is kept, or else nothing is switched.
+  the label, and only if it can have done nothing but sign and gets a permit. Any other old key is kept, or else nothing
+  is switched.
 - A key whose URI has ``id=`` is only inspected. Its successor would have another ID.
 - A token does not report when a key was generated.
 """
@@ -24,8 +25,13 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyExists,
+    KeyNotFound,
+    OptionError,
+    RotationRefused,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
     OpenToken,
@@ -127,6 +133,21 @@ class TokenRotation(RotatingStore):
         """Have the token prove that the private key matches its public key."""
         token_key_match.prove_match(self._get_pair(rotation, key.location, key.facts.key_id).private)
 
+    def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
+        """Return false for a signing key that cannot be relabelled. ``check_replaceable`` refuses other such keys."""
+        if not TOKEN.can_rename(rotation.location):
+            return True
+        private = self._get_pair(rotation, current.location, current.facts.key_id).private
+        obstacle = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        return obstacle is None or not _only_signs(private)
+
+    def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
+        """Check that the successor works, and that there is a permit for an old key that its switch destroys."""
+        self.validate_rotated_key(rotation, successor)
+        current = rotation.current
+        if current and not self.can_keep(rotation, current):
+            self._require_permit(rotation, self._get_pair(rotation, current.location, current.facts.key_id).private)
+
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Check that the key in use can be relabelled, or else may be destroyed."""
         if not TOKEN.can_rename(rotation.location):
@@ -223,6 +244,15 @@ class TokenRotation(RotatingStore):
         removal = predecessors.inspect_removal(_describe(item, old), item, self._state_dir)
         return replace(removal, is_waived=item["destroy_unarchived"] and item["old_keys"] != "keep")
 
+    def _require_permit(self, rotation: Rotation, old: TokenObject) -> key_removal.Permit:
+        """Return the permit to destroy a key that cannot leave the label in use, or raise RotationRefused."""
+        removal = self._inspect_replaced(rotation.item, old)
+        known = replace(rotation.describe_replaced(removal.key_id), is_named=removal.is_waived)
+        permit = key_removal.authorize(removal, known, confirmed={})
+        if permit is None:
+            raise RotationRefused(removal_reasons.explain_second_label(rotation.item["key"]))
+        return permit
+
     def _relabel_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         while self._partial_keys:
             key_pairs.destroy_object(self._partial_keys.pop())
@@ -263,7 +293,7 @@ class TokenRotation(RotatingStore):
             renaming.rename(token.session, token.facts.label, token.can_copy_objects, spec)
         elif _only_signs(pair.private):
             token_key_match.prove_match(self._get_pair(rotation, rotation.location, switch.key_id).private)
-            permit = key_removal.authorize(self._inspect_replaced(rotation.item, pair.private), confirmed={})
+            permit = self._require_permit(rotation, pair.private)
             key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
         token.read_objects(in_full=True)
 

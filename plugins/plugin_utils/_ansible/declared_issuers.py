@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find out whether any issuer in the inventory signs with a key, which makes that a CA's key.
+
+The inventory is searched only when a run is about to destroy a key that could sign certificates, and once per play.
+Of an issuer, only ``host`` and ``key`` are evaluated.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, run_logins, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import CaAddress, build_address
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+
+
+class DeclaredIssuers:
+    """The issuers of the kind ``authority`` in all hosts' ``keyops_issuer`` and ``keyops_keys``."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
+        """Prepare to read the inventory of the task that has these variables."""
+        self._templar = templar
+        self._variables = variables
+
+    def is_issuer(self, host: str, key: str) -> bool:
+        """Return whether an issuer may mean this key. The host may be the controller, or share its token."""
+        location = KeyLocation.parse(key)
+        may_be_shared = location.capabilities.can_be_shared_by_hosts
+        hosts = {address.host for address in self._addresses if address.key == location.identity}
+        return host in hosts or None in hosts or (may_be_shared and bool(hosts))
+
+    @cached_property
+    def _addresses(self) -> set[CaAddress]:
+        """The CAs that the task's own variables name, and those of all hosts."""
+        # The first worker searches for all, because the cost would otherwise grow with the square of the fleet.
+        topic = f"issuers {run_notes.name_play(self._variables)}"
+        with run_logins.get_memory().locked(canonical.hash_bytes(topic.encode())):
+            noted = run_notes.read(topic)
+            if noted:
+                addresses = {CaAddress(host, key) for host, key in json.loads(noted.pop())}
+            else:
+                addresses = self._search_inventory()
+                run_notes.add(topic, json.dumps([(address.host, address.key) for address in addresses]))
+        return addresses.union(self._read(self._variables))
+
+    def _search_inventory(self) -> set[CaAddress]:
+        hosts = self._variables.get("groups", {}).get("all", ())
+        addresses: set[CaAddress] = set()
+        for _name, variables, _own in iterate_host_variables(hosts, self._variables):
+            addresses.update(self._read(variables))
+        return addresses
+
+    def _read(self, variables: Mapping[str, Any]) -> Iterator[CaAddress]:
+        """Yield the CAs that one host names. Its own tasks report what cannot be evaluated."""
+        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
+        try:
+            items = scope.read_list("keyops_keys")
+        except OptionError:
+            items = []
+        issuers = [variables.get("keyops_issuer")]
+        if isinstance(items, list):
+            issuers += [item.get("issuer") for item in items if isinstance(item, Mapping)]
+
+        for issuer in filter(None, issuers):
+            try:
+                address = _read_address(scope, issuer)
+            except OptionError:
+                continue
+            if address:
+                yield address
+
+
+def _read_address(scope: VariableScope, written: object) -> CaAddress | None:
+    """Return the CA that an unevaluated issuer names, or None if it is of another kind."""
+    issuer = scope.expand(written, "issuer")
+    settings = scope.expand(issuer.get("authority"), "issuer") if isinstance(issuer, Mapping) else None
+    if not isinstance(settings, Mapping):
+        return None
+    return build_address(scope.expand(settings.get("host"), "issuer"), scope.expand(settings.get("key"), "issuer"))

@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep the keys of CAs on a retiring host: that their host is retired is no reason to destroy them.
+
+A key is a CA's if that is shown for any of its copies. A waiver counts only in the item of that very key, and not for
+the item's predecessors or its successor.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Why the certificates of a key that stays are not revoked.
+OUTLIVING = "the CA's key stays, and other certificates may depend on it"
+
+
+@dataclass(frozen=True)
+class Division:
+    """The keys that a retirement would remove, without and with only the CAs' keys that stay."""
+
+    to_remove: list[KeyToRemove]
+    kept: list[KeyToRemove]
+
+
+def divide(vault: Vault, keys: Sequence[KeyToRemove], declared: object, is_issuer: Callable[[str], bool]) -> Division:
+    """Set the CAs' keys apart for which there is no reason. ``declared`` is the host's unvalidated ``keyops_keys``."""
+    written = [item for item in declared if isinstance(item, Mapping)] if isinstance(declared, list) else []
+    items = {str(item.get("key")): item for item in short_form.expand_valid(written)}
+    ca_ids = {str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, {}), is_issuer)}
+    named_ids = {item.key.key_id for item in keys if _is_named(item, items.get(item.key.path, {}))}
+    banned = bans.find(vault, ca_ids)
+
+    division = Division([], [])
+    for item in keys:
+        key_id = item.key.key_id
+        known = Circumstances(is_ca=True, is_banned=key_id in banned, is_named=key_id in named_ids, is_superseded=True)
+        if key_id not in ca_ids:
+            division.to_remove.append(item)
+        elif removal_reasons.find_reason(known):
+            # The host takes the waiver for the request. So none is added where it would also accept a loss of data.
+            is_waived = item.is_waived or (known.is_named and item.key.reason_to_keep is None)
+            division.to_remove.append(replace(item, is_waived=is_waived))
+        else:
+            division.kept.append(item)
+    return division
+
+
+def explain_kept(item: KeyToRemove) -> str:
+    """Return the report's line for a CA's key that stays, with the way to remove it."""
+    path = item.key.path
+    if item.key.is_named:
+        text = "set destroy_unarchived: true in its item"
+        remedy = offer(text, "set_option", key=path, option="destroy_unarchived", value="true")
+    else:
+        remedy = "give it an item of its own with usage: certificate_signing and destroy_unarchived: true"
+    return (
+        f"{path}: the key {str(item.key.key_id)[:16]}... may be its CA's only one. If the CA is to go on, move it and "
+        f"its records to another host, and run provision there. To destroy it here, {remedy}, and run retire_host again"
+    )
+
+
+def _is_ca(item: KeyToRemove, options: Mapping[str, object], is_issuer: Callable[[str], bool]) -> bool:
+    """Return whether a key's usage, its certificate or an issuer shows that it is a CA's, and it is not archived."""
+    key = item.key
+    if key.receipt:
+        return False
+    if ca_evidence.USAGE in (key.usage, options.get("usage")):
+        return True
+    for certificate in key.certificates:
+        if ca_evidence.is_ca_certificate(certificate.ca, certificate.key_usage, certificate.extended_key_usage):
+            return True
+    return is_issuer(key.path) or is_issuer(item.declared.path)
+
+
+def _is_named(item: KeyToRemove, options: Mapping[str, object]) -> bool:
+    """Return whether the key's own item, which has these options, asks for its destruction."""
+    return (item.is_waived and item.key.path == item.declared.path) or options.get("state") == "absent"
