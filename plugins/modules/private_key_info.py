@@ -840,6 +840,15 @@ installed_certificates:
       description: The earliest expiry among its issuers in the same file, or V(null).
       type: str
       returned: always
+    chain:
+      description:
+        - The CA certificates that are installed with it.
+        - Each has C(digest), its SHA-256 fingerprint, and C(ca_id), its authority key identifier or an empty string.
+          Both are hexadecimal.
+      type: list
+      elements: dict
+      returned: always
+      version_added: 1.3.0
 public_keys:
   description:
     - The public keys of RV(certificates), RV(certificate_requests) and RV(authorized_keys) by their key IDs, in base64

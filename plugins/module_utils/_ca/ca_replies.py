@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, certificate_parts, der, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import ChainLink
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
@@ -122,6 +123,17 @@ def find_chain_expiry(certificates: Sequence[CertificateFacts]) -> str | None:
         expiry_times = [describe.describe_certificate(issuer)["not_after"] for issuer in path[1:]]
         path_ends.append(min(filter(None, expiry_times), default=""))
     return max(path_ends, default="") or None
+
+
+def describe_chain(certificates: Sequence[CertificateFacts]) -> list[ChainLink]:
+    """Describe the CA certificates on all paths from the first certificate upwards."""
+    if len(certificates) == 1:
+        return []
+    links = []
+    for issuer in build_path(certificates, certificates[0].key_id)[1:]:
+        _own, identifier = certificate_parts.read_key_identifiers(issuer.der)
+        links.append(ChainLink(digest=canonical.hash_bytes(issuer.der), ca_id=identifier.hex()))
+    return links
 
 
 def _list_leaves(candidates: Sequence[_Candidate]) -> Sequence[_Candidate]:

@@ -241,6 +241,7 @@ REPLACED_KEYS = "signing/replaced/"
 REVOKED = "signing/revoked/"
 REPORTED_REVOCATIONS = "signing/reported/"
 AFFECTED_CAS = "signing/affected/"
+TAINTED_CAS = "signing/tainted/"
 #: The prefix of the objects that record, by host, the keys that provisioning manages and their certificate files.
 MANAGED_KEYS = "signing/managed/"
 
@@ -265,8 +266,13 @@ def reported_revocation(certificate_digest: str) -> str:
     return REPORTED_REVOCATIONS + certificate_digest
 
 
+def tainted_ca(key_id: str) -> str:
+    """Return the vault path of the note that a certificate of a CA's key was revoked for compromise."""
+    return TAINTED_CAS + key_id
+
+
 def affected_ca(identifier_digest: str) -> str:
-    """Return the vault path of the note that a ban or a revocation may affect a CA's certificates."""
+    """Return the vault path of the index entry that leads from a CA's key identifier to its key."""
     return AFFECTED_CAS + identifier_digest
 
 

@@ -41,6 +41,7 @@ def build_rows(
                 not_before=current["not_before"],
                 not_after=current["not_after"],
                 chain_not_after=current["chain_not_after"],
+                chain=current["chain"],
             )
             rows.append(row)
     return rows

@@ -46,3 +46,10 @@ class SubjectAndExpiry(TypedDict):
 
     subject: str | None
     not_after: str | None
+
+
+class ChainLink(TypedDict):
+    """A CA certificate in a chain: its SHA-256 digest, and its authority key identifier in hexadecimal or empty."""
+
+    digest: str
+    ca_id: str

@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     PolicyOptions,
     StateDirOptions,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import ChainLink
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -83,6 +84,7 @@ class CurrentCertificate(TypedDict):
     not_after: str | None
     #: The earliest expiry among its issuers that are in its file.
     chain_not_after: str | None
+    chain: list[ChainLink]
     issuer_id: str | None
     #: Its DER in hexadecimal.
     leaf: str | None

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
     CertificateDescription,
+    ChainLink,
     RequestDescription,
     UsageDescription,
 )
@@ -242,6 +243,7 @@ class InstalledCertificateRow(TypedDict):
     not_before: str | None
     not_after: str | None
     chain_not_after: str | None
+    chain: list[ChainLink]
 
 
 class SearchStatistics(TypedDict):

@@ -225,16 +225,6 @@ def _read_successor_chain(item: KeyItem, key_id: str) -> CertificateFile | None:
     return chain
 
 
-def _find_chain_expiry(item: KeyItem, current: CertificateFile) -> str | None:
-    """Return when the longest-lived path of issuers that is installed with a file's leaf expires, or None."""
-    leaf = current.certificates[0]
-    issuers = current.certificates[1:] or _read_separate_chain(item)
-    if not issuers:
-        return None
-
-    return ca_replies.find_chain_expiry([leaf, *issuers])
-
-
 def _read_separate_chain(item: KeyItem) -> list[CertificateFacts]:
     """Return the CA certificates in a key's files ``chain`` and ``fullchain``."""
     certificates = []
@@ -262,6 +252,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
             not_before=None,
             not_after=None,
             chain_not_after=None,
+            chain=[],
             issuer_id=None,
             leaf=None,
             other_key_id=key_ids[0] if key_ids and key_id not in key_ids else None,
@@ -269,6 +260,7 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         )
 
     leaf = current.certificates[0]
+    issuers = current.certificates[1:] or _read_separate_chain(item)
     description = describe.describe_certificate(leaf)
     issuer_note = installed_certificates.read_note(state_dir, current)
     rejected = uninstalled_certificates.read(state_dir, str(item["certificate"]))
@@ -278,7 +270,8 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
     return CurrentCertificate(
         not_before=description["not_before"],
         not_after=description["not_after"],
-        chain_not_after=_find_chain_expiry(item, current),
+        chain_not_after=ca_replies.find_chain_expiry([leaf, *issuers]) if issuers else None,
+        chain=ca_replies.describe_chain([leaf, *issuers]),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         leaf=leaf.der.hex(),
         other_key_id=None,

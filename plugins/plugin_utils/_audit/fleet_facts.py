@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 
@@ -92,7 +93,7 @@ class ObservedVault:
         banned: The IDs of the keys that were reported as compromised.
         departed: The IDs of the keys whose owners have left.
         revoked: The digests of the declared keys' certificates that are noted as revoked.
-        of_revoked_cas: The DER of the declared keys' certificates that are from a banned or revoked CA.
+        of_revoked_cas: The declared keys' certificates that are from a banned or revoked CA.
         rolled_back: The host and key reference of each key whose last change was rolled back.
         skipped: The host and location of each key that rotations skip, because its owner has left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
@@ -115,7 +116,7 @@ class ObservedVault:
     banned: frozenset[str] = frozenset()
     departed: frozenset[str] = frozenset()
     revoked: frozenset[str] = frozenset()
-    of_revoked_cas: frozenset[bytes] = frozenset()
+    of_revoked_cas: frozenset[Leaf] = frozenset()
     rolled_back: frozenset[tuple[str, str]] = frozenset()
     skipped: frozenset[tuple[str, str]] = frozenset()
     replacements: frozenset[str] = frozenset()

@@ -31,10 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
     """Return the audit's facts about the vault with its notes on the declared keys of these hosts."""
     keys = [key for host in hosts for key in host.keys if _is_rotated(key)]
-    certificates = {found.der for key in keys for found in key.certificates if found.der}
+    leaves: set[revoked_cas.Leaf] = set()
+    for key in keys:
+        leaves.update(_build_leaf(key, found) for found in key.certificates if found.der)
     try:
-        revoked = reported_revocations.find(vault, map(canonical.hash_bytes, certificates))
-        invalid = revoked_cas.find_invalid(vault, certificates)
+        revoked = reported_revocations.find(vault, [canonical.hash_bytes(leaf.der) for leaf in leaves])
+        invalid = revoked_cas.find_invalid(vault, leaves)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
@@ -78,7 +80,7 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
         installed = [found for found in key.certificates if found.kind == "certificate" and found.is_stored_at(path)]
         # A file may also keep earlier certificates of its key.
         if installed and all(_is_revoked(key, certificate, vault, planner) for certificate in installed):
-            is_inherited = all(certificate.der in vault.of_revoked_cas for certificate in installed)
+            is_inherited = all(_build_leaf(key, certificate) in vault.of_revoked_cas for certificate in installed)
             detail = f"the certificate {path} is {'from a banned or revoked CA' if is_inherited else 'revoked'}"
             yield Finding(finding_kinds.CERTIFICATE_REVOKED, key.host, key.location, key_id, detail)
         if (key.host, str(key.declared.get("key"))) in vault.rolled_back:
@@ -86,11 +88,15 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
             yield Finding(finding_kinds.CHANGE_ROLLED_BACK, key.host, key.location, key_id, detail)
 
 
+def _build_leaf(key: ObservedKey, certificate: ObservedCertificate) -> revoked_cas.Leaf:
+    return revoked_cas.Leaf(certificate.der, key.installed.chain if key.installed else ())
+
+
 def _is_rotated(key: ObservedKey) -> bool:
     return kept_files.is_in_use(key) and key.declared.get("state") != "absent"
 
 
 def _is_revoked(key: ObservedKey, certificate: ObservedCertificate, vault: ObservedVault, planner: Planner) -> bool:
-    if certificate.der in vault.of_revoked_cas:
+    if _build_leaf(key, certificate) in vault.of_revoked_cas:
         return True
     return canonical.hash_bytes(certificate.der) in vault.revoked or planner.is_revoked_at_ca(key, certificate.der)

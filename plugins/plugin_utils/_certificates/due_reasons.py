@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
+    RevocationCause,
 )
 
 
@@ -73,6 +74,8 @@ def find_certificate_reasons(
 
     yield from _find_leaf_expiry(options, certificate, criteria)
     yield from _find_chain_expiry(options, certificate, criteria)
+    if certificate.revocation is RevocationCause.OF_CA:
+        yield Reason(certificate.revocation.value)
     if certificate.is_restored:
         yield ROLLED_BACK
     if certificate.renew_after and certificate.renew_after <= criteria.now:

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
@@ -27,31 +28,35 @@ _MIN_SERIAL_LENGTH = 8
 _MAX_SERIAL_LENGTH = 20
 
 
+def read_leaf(text: str, chain: object) -> Leaf:
+    """Return the certificate that a host has reported as DER in hexadecimal, with its chain."""
+    with explain_malformed_reply("its certificates"):
+        return Leaf(_decode(text), revoked_cas.parse_chain(chain))
+
+
 def find(
-    leaves: Mapping[str, str], ca_records: Mapping[str, Records], vault: Vault | None
+    leaves: Mapping[str, Leaf], ca_records: Mapping[str, Records], vault: Vault | None
 ) -> dict[str, RevocationCause]:
     """Return, by key reference, why each certificate that counts as revoked does so.
 
     Args:
-        leaves: By key reference, the installed certificate's DER in hexadecimal, as the host has reported it.
+        leaves: By key reference, the installed certificate.
         ca_records: By key reference, the records of the key's issuer, if the controller has them.
     """
     revoked = {}
-    certificates = {}
     with explain_malformed_reply("its certificates"):
         for key, leaf in leaves.items():
-            certificates[key] = _decode(leaf)
-            if key in ca_records and is_recorded_as_revoked(certificates[key], ca_records[key]):
+            if key in ca_records and is_recorded_as_revoked(leaf.der, ca_records[key]):
                 revoked[key] = RevocationCause.OWN
-    if vault is None or not certificates:
+    if vault is None or not leaves:
         return revoked
 
-    noted = reported_revocations.find(vault, map(canonical.hash_bytes, certificates.values()))
-    invalid = revoked_cas.find_invalid(vault, certificates.values())
-    for key, certificate in certificates.items():
-        if canonical.hash_bytes(certificate) in noted:
+    noted = reported_revocations.find(vault, [canonical.hash_bytes(leaf.der) for leaf in leaves.values()])
+    invalid = revoked_cas.find_invalid(vault, leaves.values())
+    for key, leaf in leaves.items():
+        if canonical.hash_bytes(leaf.der) in noted:
             revoked[key] = RevocationCause.OWN
-        elif certificate in invalid:
+        elif leaf in invalid:
             revoked.setdefault(key, RevocationCause.OF_CA)
     return revoked
 

@@ -35,7 +35,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import jou
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-_MAX_IDENTIFIER_DIGITS = 128
 #: How long the time of a sighting is kept, so that a repeated run writes nothing.
 _SIGHTING_PERIOD = datetime.timedelta(days=1)
 
@@ -49,6 +48,7 @@ class Certificate:
         chain_not_after: When the CA certificates that are installed with it expire, or empty.
         recipients: Its email addresses, separated by spaces, if it allows encryption.
         is_self_signed: Whether it is its own issuer, as a root certificate is.
+        chain: The CA certificates that are installed with it.
     """
 
     key_id: str
@@ -60,6 +60,7 @@ class Certificate:
     chain_not_after: str
     recipients: str = ""
     is_self_signed: bool = False
+    chain: revoked_cas.Chain = ()
 
 
 @dataclass
@@ -126,7 +127,7 @@ _KEY_FIELDS = {
     "missing_after": int,
     "is_reassigned": bool,
 }
-_CERTIFICATE_FIELDS = get_type_hints(Certificate)
+_CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
 
 def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:
@@ -138,12 +139,13 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             key_id=installed.facts.key_id,
             digest=installed.description["fingerprint"],
             issuer=installed.description["issuer"] or "",
-            ca_id=revoked_cas.read_ca_id(installed.facts.der)[:_MAX_IDENTIFIER_DIGITS],
+            ca_id=revoked_cas.read_ca_id(installed.facts.der)[: revoked_cas.MAX_IDENTIFIER_DIGITS],
             not_before=times.format_time(not_before),
             not_after=times.format_time(not_after),
             chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
             recipients=_read_recipients(installed),
             is_self_signed=installed.description["self_signed"],
+            chain=revoked_cas.Leaf.of(installed.parts).chain,
         )
     except (CertificateRefused, FormatError):
         return None
@@ -261,6 +263,9 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
 def _dump(observed: ObservedKey) -> dict[str, Any]:
     members = asdict(observed)
     members["certificate"] = members["certificate"] or {}
+    chain = members["certificate"].pop("chain", ())
+    if chain:
+        members["certificate"]["chain"] = list(chain)
     if observed.certificate or not observed.seen:
         del members["seen"]  # earlier releases would not read the certificate of such an entry
     if observed.certificate or observed.seen or not observed.missing_after:
@@ -296,8 +301,9 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
 
 
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:
-    members = {"is_self_signed": False, **stored}  # that member is optional
+    members = {"is_self_signed": False, "chain": [], **stored}  # these members are optional
     canonical.check_fields(members, _CERTIFICATE_FIELDS, "a certificate")
+    members["chain"] = revoked_cas.parse_chain(members["chain"])
     certificate = Certificate(**members)
     check_digest(certificate.key_id)
     check_digest(certificate.digest)

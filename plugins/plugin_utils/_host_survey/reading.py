@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedValidity,
     UnreadableKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import revoked_cas
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")
@@ -227,6 +228,7 @@ def _read_installed_certificate(row: protocol.InstalledCertificateRow) -> tuple[
         not_before=host_rows.read_text(row["not_before"]),
         not_after=host_rows.read_text(row["not_after"]),
         chain_not_after=host_rows.read_text(row["chain_not_after"]),
+        chain=revoked_cas.parse_chain(row.get("chain", [])),
     )
     return host_rows.require_text(row["key"]), validity
 

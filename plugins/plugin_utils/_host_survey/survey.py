@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Chain
 
 _MAX_ERROR_LENGTH = 1000
 
@@ -73,12 +74,13 @@ class ObservedCertificate:
 
 @dataclass(frozen=True, slots=True)
 class ObservedValidity:
-    """The validity of the certificate at ``path``, and the earliest expiry among the CA certificates in that file."""
+    """The validity of the certificate at ``path``, and the CA certificates in that file with their earliest expiry."""
 
     path: str
     not_before: str | None
     not_after: str | None
     chain_not_after: str | None = None
+    chain: Chain = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Note the CAs that a ban or a revocation affects, so that their certificates are found (revoked_cas.py).
+"""Index the CAs whose keys are tainted and those below them, so that their certificates are found (revoked_cas.py).
 
 A host may forge the certificates that it shows, and must not make another CA's certificates count as revoked. So a key
 identifier is computed from the CA's public key, and never copied from a certificate. A subordinate CA is noted only if
@@ -11,12 +11,12 @@ its certificate is from the host that has proven possession of its key.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Collection, Iterable, Mapping
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes, revoked_cas
@@ -24,34 +24,30 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_not
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-_IDENTIFIER_SIZE = 20
-
 
 def record_stolen(vault: Vault, key_ids: Collection[str], certificates: Iterable[bytes]) -> None:
     """Note the CAs among banned keys. ``certificates`` has the DER of their certificates, which may lack a root's."""
-    public_keys = _read_ca_keys(certificates)
+    public_keys = _store_ca_keys(vault, certificates)
     registered = signing_register.find_claimed_ca_keys(vault, key_ids)
     public_keys += signing_register.read_public_keys(vault, registered)
     _record(vault, public_keys)
 
 
-def record_revoked(vault: Vault, certificates: Iterable[bytes]) -> None:
-    """Note the CAs whose certificates are among these revoked DER certificates, and store those certificates."""
-    ca_certificates = [certificate for certificate in certificates if _is_ca(certificate)]
-    if not ca_certificates:
-        return
-    known = [key_notes.parse_certificate("", certificate) for certificate in ca_certificates]
-    key_notes.add_certificates(vault, filter(None, known))
-    _record(vault, _read_ca_keys(ca_certificates))
+def record_reported(
+    vault: Vault | None, certificates: Iterable[bytes], digests: Collection[str], reason: str
+) -> list[str]:
+    """Taint the keys of the CA certificates that an issuer has revoked for compromise; warn if that fails.
 
-
-def record_reported(vault: Vault | None, certificates: Iterable[bytes], digests: Collection[str]) -> list[str]:
-    """Note the CAs among the DER certificates whose digests an issuer reports as revoked; warn if that fails."""
-    if vault is None or isinstance(vault, EmptyVault):
+    ``digests`` selects the revoked ones among the DER ``certificates``.
+    """
+    if reason != KEY_COMPROMISE or vault is None or isinstance(vault, EmptyVault):
         return []
     revoked = [certificate for certificate in certificates if canonical.hash_bytes(certificate) in digests]
     try:
-        record_revoked(vault, revoked)
+        public_keys = _store_ca_keys(vault, revoked)
+        if public_keys:
+            _record(vault, public_keys)
+            revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
         return [f"rotate, the status and the audit may not know that a revoked CA's certificates are invalid: {error}"]
     return []
@@ -65,9 +61,9 @@ def _record(vault: Vault, public_keys: Collection[bytes]) -> None:
     key_ids: dict[str, str] = {}
     while public_keys:
         for public_key in public_keys:
-            key_ids.update(dict.fromkeys(_compute_identifiers(public_key), identity.key_id(public_key)))
+            key_ids.update(dict.fromkeys(revoked_cas.compute_identifiers(public_key), identity.key_id(public_key)))
         public_keys = _find_new_subordinates(subordinates, key_ids)
-    revoked_cas.add(vault, key_ids)
+    revoked_cas.add_to_index(vault, key_ids)
 
 
 def _find_new_subordinates(certificates: Iterable[KnownCertificate], key_ids: Mapping[str, str]) -> list[bytes]:
@@ -86,9 +82,14 @@ def _list_proven_ca_certificates(vault: Vault) -> list[KnownCertificate]:
     return [certificate for certificate in certificates if hosts.get(certificate.key_id) == certificate.host]
 
 
-def _read_ca_keys(certificates: Iterable[bytes]) -> list[bytes]:
-    """Return the DER public keys of the CA certificates among these."""
-    return [identity.public_key_of_certificate(certificate) for certificate in certificates if _is_ca(certificate)]
+def _store_ca_keys(vault: Vault, certificates: Iterable[bytes]) -> list[bytes]:
+    """Store the CA certificates among these, against which the index is verified. Return their DER public keys."""
+    ca_certificates = [certificate for certificate in certificates if _is_ca(certificate)]
+    if not ca_certificates:
+        return []
+    known = [key_notes.parse_certificate("", certificate) for certificate in ca_certificates]
+    key_notes.add_certificates(vault, filter(None, known))
+    return [identity.public_key_of_certificate(certificate) for certificate in ca_certificates]
 
 
 def _is_ca(certificate: bytes) -> bool:
@@ -96,13 +97,3 @@ def _is_ca(certificate: bytes) -> bool:
         return certificate_reading.read_tolerantly(certificate, "").is_authority
     except FormatError:
         return False
-
-
-def _compute_identifiers(public_key: bytes) -> list[str]:
-    """Return the usual key identifiers of a DER public key, in hexadecimal."""
-    _algorithm, subject_public_key = der.read_sequence(public_key)
-    bits = subject_public_key.bits()
-    return [
-        hashlib.sha1(bits, usedforsecurity=False).hexdigest(),  # RFC 5280 section 4.2.1.2, method 1
-        hashlib.sha256(bits).digest()[:_IDENTIFIER_SIZE].hex(),  # RFC 7093 section 2, method 1
-    ]

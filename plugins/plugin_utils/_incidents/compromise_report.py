@@ -154,7 +154,7 @@ def list_steps_for_cas(ca_key_ids: Collection[str], recertified: Collection[str]
             rotation = "If its CA is in use, give it a certificate for a new key. Then run the playbook rotate"
         steps.append(
             f"The thief can issue certificates with key {key_id[:16]}, and those that it has issued count as revoked. "
-            f"{rotation}, which replaces them and their keys. If it is a root's key, rotate the hosts of its "
+            f"{rotation}, which replaces them. If it is a root's key, rotate the hosts of its "
             "intermediates first, and replace that root wherever it is trusted."
         )
     return steps

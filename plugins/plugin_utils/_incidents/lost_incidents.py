@@ -66,6 +66,7 @@ _NOTE_NOUNS = {
     paths.REVOKED: "revocation of certificate",
     paths.REPORTED_REVOCATIONS: "issuer's report of the revocation of certificate",
     paths.AFFECTED_CAS: "note about the banned or revoked CA",
+    paths.TAINTED_CAS: "revocation for compromise of CA key",
     paths.DEPARTED_KEYS: "departure of the owner of key",
     paths.ALARMS: "alarm about key",
 }
@@ -90,6 +91,8 @@ def restore(copy: Vault, vault: Vault, losses: Sequence[Loss]) -> None:
     """Add the losses to the vault, after the notes on which they depend, so that a repeated run completes them."""
     certificates = [key_notes.parse_certificate("", der) for der in key_notes.read_revoked_certificates(copy)]
     key_notes.add_certificates(vault, filter(None, certificates))
+    stolen = {*_list_subjects(losses, paths.BANS), *_list_subjects(losses, paths.TAINTED_CAS)}
+    key_notes.add_certificates(vault, key_notes.read_certificates(copy, stolen))  # they verify the index of CAs
 
     owners = _list_subjects(losses, paths.OWNER_STATES)
     for owner in departures.list_unfinished(copy):

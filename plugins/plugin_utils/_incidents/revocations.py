@@ -18,7 +18,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -226,7 +225,6 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
         if certificate.digest in status.newly_revoked:
             revoked.append(KnownCertificate(certificate.key_id, "", certificate.der))
     key_notes.add_certificates(vault, revoked)
-    ca_notes.record_revoked(vault, [certificate.der for certificate in revoked])
     key_notes.add_revocations(vault, status.newly_revoked)
 
 

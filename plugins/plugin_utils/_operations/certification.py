@@ -257,7 +257,7 @@ def _reuse_earlier_order(host: ManagedHost, plan: CertificatePlan) -> Certificat
         return plan
     if host.vault is not None and key_notes.find_revoked(host.vault, [canonical.hash_bytes(certificate.facts.der)]):
         return plan
-    if revoked_cas.find_invalid(host.vault, [certificate.facts.der]):
+    if revoked_cas.find_invalid(host.vault, [revoked_cas.Leaf.of(certificate.parts)]):
         return plan
     return certificate_plans.use_uninstalled_certificate(plan, certificate)
 

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -199,7 +200,7 @@ def _is_revoked(context: Context, plan: CertificatePlan, other: IssuedCertificat
         status = registry.load(plan.issuer).inspect(context.playbook_dir, times.now())
         if status.records:
             ca_records[path] = status.records
-    return bool(known_revocations.find({path: other.facts.der.hex()}, ca_records, context.vault))
+    return bool(known_revocations.find({path: Leaf.of(other.parts)}, ca_records, context.vault))
 
 
 def _find_ca_certificate(plan: CertificatePlan, own: IssuedCertificate) -> x509.Certificate | None:

@@ -248,7 +248,7 @@ def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None
         return "the previous certificate has expired"
     if vault is not None and reported_revocations.find(vault, [canonical.hash_bytes(certificate.facts.der)]):
         return "the previous certificate is revoked"
-    if revoked_cas.find_invalid(vault, [certificate.facts.der]):
+    if revoked_cas.find_invalid(vault, [revoked_cas.Leaf.of(certificate.parts)]):
         return "the previous certificate is from a banned or revoked CA"
     return None
 

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     VaultFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -51,7 +52,7 @@ def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> dict[s
     leaves = {}
     for key, text in certificates.items():
         with contextlib.suppress(CertificateRefused, FormatError):  # key_certificate reports an unreadable one
-            leaves[key] = issued.read(text).facts.der.hex()
+            leaves[key] = Leaf.of(issued.read(text).parts)
     return known_revocations.find(leaves, {}, vault)
 
 

@@ -10,6 +10,7 @@
   the key to replace, or a time before which keys were generated.
 - A rotation that has started is finished, even if its reason no longer applies.
 - A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
+- What happens to a CA exposes no key below it, so only their certificates become due.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
@@ -40,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
+    RevocationCause,
     Successor,
     SuppliedCertificate,
     VaultFacts,
@@ -111,14 +113,14 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     generated = vault.generated or host.file_time
     banned = _find_ban_time(host, vault, criteria)
     revocation = host.certificate.revocation if host.certificate else None
-    is_revoked = revocation is not None
+    is_revoked = revocation is RevocationCause.OWN
     key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
     if options.is_ca and not host.key_id.startswith(tuple(criteria.key_ids)):
         key_reasons = [replace(reason, futility=_explain_kept_ca_key(host.key_id)) for reason in key_reasons]
     if banned:
         key_reasons.append(Reason("it is banned as compromised"))
-    elif revocation:  # the cause may be a compromise, so a new certificate for the same key is not enough
-        key_reasons.append(Reason(revocation.value))
+    elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
+        key_reasons.append(Reason(RevocationCause.OWN.value))
     certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
     if host.has_other_certificate and not options.can_certify:
         futility = f"No service can load the two. {_offer_manual_certificate(options)}"
@@ -130,7 +132,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         state="current",
         reasons=(*key_reasons, *certificate_reasons),
         generated=generated,
-        is_urgent=has_expired or is_revoked or host.has_other_certificate or banned is not None,
+        is_urgent=has_expired or revocation is not None or host.has_other_certificate or banned is not None,
         is_banned=banned is not None,
     )
     if options.can_certify and not (banned or is_revoked):

@@ -254,7 +254,8 @@ def depends_on_sharing(key: PlannedKey) -> bool:
 
 def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[InspectedKey]:
     """Return the keys with ``revocation`` set."""
-    leaves = {key.row["key"]: key.row["leaf"] for key in keys if key.row["leaf"]}
+    rows = [key.row for key in keys]
+    leaves = {row["key"]: known_revocations.read_leaf(row["leaf"], row["chain"]) for row in rows if row["leaf"]}
     ca_records = {key.row["key"]: key.ca_records for key in keys if key.ca_records}
     revoked = known_revocations.find(leaves, ca_records, vault)
     return [replace(key, revocation=revoked.get(key.row["key"])) for key in keys]

@@ -22,7 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import fo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+    managed_keys,
+    reported_revocations,
+    revoked_cas,
+)
 
 
 def record(state: RotationState) -> list[str]:
@@ -140,4 +144,6 @@ def _read_certificate(row: CheckedRow) -> Certificate | None:
     certificate = observed_keys.read_certificate(pem.write("CERTIFICATE", leaf).decode())
     if certificate is None:
         return None
-    return replace(certificate, chain_not_after=row["chain_not_after"] or "")
+    return replace(
+        certificate, chain_not_after=row["chain_not_after"] or "", chain=revoked_cas.parse_chain(row["chain"])
+    )

@@ -96,6 +96,7 @@ def _describe_successor_in_use(row: CheckedRow) -> CheckedRow:
     switched["archived"] = row["next_archived"]
     switched["issuer_id"] = row["next_issuer_id"]
     switched["chain_not_after"] = None
+    switched["chain"] = []
     switched["other_key_id"] = None
     switched["is_restored"] = False
     switched["obstacle"] = None

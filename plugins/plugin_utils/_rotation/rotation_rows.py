@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import revoked_cas
 
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _INSPECTION_FIELDS = {
@@ -36,6 +37,7 @@ _INSPECTION_FIELDS = {
     "is_restored": bool,
     "is_lost_at_switch": bool,
     "is_ca": bool,
+    "chain": list,
     "old": list,
 }
 _INSPECTION_NULLABLE = (
@@ -176,6 +178,7 @@ def _check_inspection_row(row: Any) -> None:
     lacks_time = row["key_id"] and not row["modified"]
     if required is None or lacks_time or any(row[name] is None for name in required):
         raise FormatError("a key's fields do not match its state")
+    revoked_cas.parse_chain(row["chain"])
     for old in row["old"]:
         _check_members(old, _PREDECESSOR_FIELDS, _PREDECESSOR_NULLABLE)
 

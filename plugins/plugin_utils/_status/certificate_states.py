@@ -110,7 +110,8 @@ class _Standing:
         self._departed = departures.find_keys(vault, key_ids)
         self._banned = bans.find(vault, key_ids)
         self._revoked = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
-        self._revoked_cas = revoked_cas.read(vault, [certificate.ca_id for certificate in certificates])
+        chains = {certificate.chain for certificate in certificates}
+        self._revoked_cas = revoked_cas.read(vault, [certificate.ca_id for certificate in certificates], chains)
         self._replacement_paths = vault.exists(replacement_paths)
 
     def find_state(self, host: str, observed: ObservedKey) -> str | None:
@@ -133,7 +134,7 @@ class _Standing:
     def _is_from_revoked_ca(self, certificate: Certificate) -> bool:
         if certificate.is_self_signed:
             return False
-        return self._revoked_cas.invalidates(certificate.ca_id, certificate.not_before)
+        return self._revoked_cas.invalidates(certificate.ca_id, certificate.chain)
 
 
 def _parse_dates(certificate: Certificate) -> InstalledCertificate:

@@ -37,5 +37,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     revoked = [] if task.check_mode else reported_revocations.list_digests(result.get("results", ()))
     warnings = [*context.warnings, *reported_revocations.record(task.vault, revoked)]
     if revoked:
-        warnings += ca_notes.record_reported(task.vault, read_certificates(certificates), revoked)
+        warnings += ca_notes.record_reported(
+            task.vault, read_certificates(certificates), revoked, task.params["reason"]
+        )
     return add_warnings(result, warnings)

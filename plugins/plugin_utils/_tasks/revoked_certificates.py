@@ -37,7 +37,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         requested = {canonical.hash_bytes(certificate) for certificate in certificates}
         revoked = requested.intersection(reported_revocations.list_digests(reply.results))
         warnings += reported_revocations.record(task.vault, revoked)
-        warnings += ca_notes.record_reported(task.vault, certificates, revoked)
+        warnings += ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:

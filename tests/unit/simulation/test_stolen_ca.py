@@ -164,6 +164,30 @@ def test_a_revoked_intermediate_replaces_no_key_until_it_has_a_successor(tmp_pat
     assert not site.is_flagged()
 
 
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("has_new_chain", [False, True])
+def test_a_new_certificate_or_chain_cures_a_revoked_chain_and_keeps_a_pinned_key(tmp_path, has_new_chain):
+    site = TwoTiers(tmp_path)
+    site.leaf["reuse_key"] = True
+    key, certificate, ca = Path(site.leaf["key"]), Path(site.leaf["certificate"]), Path(site.issuing["certificate"])
+    pinned, former = key.read_bytes(), ca.read_text()
+    leaf = openssl("x509", "-in", str(certificate))
+    ca.unlink()
+    site.succeed("provision", limit="ca1")
+    site.revoke_intermediate(former)
+    assert site.is_flagged()
+    if has_new_chain:
+        certificate.write_bytes(leaf + ca.read_bytes())
+
+    site.succeed("rotate")
+
+    assert key.read_bytes() == pinned
+    assert certificate.read_bytes().startswith(leaf) == has_new_chain
+    assert "stdin: OK" in site.verify_with_crls()
+    assert not site.is_flagged()
+    assert not site.succeed("rotate").changed
+
+
 def test_the_status_says_how_the_dates_of_new_cas_are_recorded(tmp_path):
     site = TwoTiers(tmp_path)
     hint = "for your own CA, rotate the hosts that it has certified"

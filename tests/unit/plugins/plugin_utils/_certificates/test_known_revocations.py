@@ -23,7 +23,8 @@ def test_only_a_random_serial_number_identifies_a_revoked_certificate(tmp_path):
     leaves = {}
     for name, serial in {"revoked": RANDOM_SERIAL, "valid": f"{RANDOM_SERIAL}00", "of another CA": "2"}.items():
         certificate = signed_by_openssl(ca, csr, "-set_serial", f"0x{serial}")
-        leaves[name] = openssl("x509", "-outform", "DER", stdin=certificate.encode()).hex()
+        der = openssl("x509", "-outform", "DER", stdin=certificate.encode())
+        leaves[name] = known_revocations.read_leaf(der.hex(), [])
     records = Records(None, str(ca.certificate), "0" * 64)
     with records.locked():
         records.add_revocations(
@@ -39,4 +40,4 @@ def test_a_malformed_certificate_from_a_host_is_refused(tmp_path, leaf):
     records = Records(None, str(tmp_path / "ca.pem"), "0" * 64)
 
     with pytest.raises(FormatError, match="the host's reply is malformed"):
-        known_revocations.find({"www": leaf}, {"www": records}, None)
+        known_revocations.find({"www": known_revocations.read_leaf(leaf, [])}, {"www": records}, None)

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
     bans,
@@ -61,10 +62,19 @@ def ban(vault, certificate):
     ca_notes.record_stolen(vault, [key_id], [certificate])
 
 
-def revoke(vault, certificate):
+def revoke(vault, certificate, reason="cessationOfOperation"):
     digests = [canonical.hash_bytes(certificate)]
     assert reported_revocations.record(vault, digests) == []
-    assert ca_notes.record_reported(vault, [certificate], digests) == []
+    assert ca_notes.record_reported(vault, [certificate], digests, reason) == []
+
+
+def is_invalid(vault, *chain):
+    leaf = revoked_cas.Leaf.of([certificate_reading.read_der(der, "") for der in chain])
+    return bool(revoked_cas.find_invalid(vault, [leaf]))
+
+
+def index(vault, key, certificate):
+    revoked_cas.add_to_index(vault, {key.identifier.digest.hex(): identity.key_id_of_certificate(certificate)})
 
 
 def test_a_ban_invalidates_only_the_certificates_of_that_key(vault):
@@ -74,38 +84,57 @@ def test_a_ban_invalidates_only_the_certificates_of_that_key(vault):
 
     ban(vault, root)
 
-    assert revoked_cas.find_invalid(vault, [root, old, new, b"malformed"]) == {old}
+    leaves = map(revoked_cas.Leaf, [root, old, new, b"malformed"])
+    assert revoked_cas.find_invalid(vault, leaves) == {revoked_cas.Leaf(old)}
 
 
-def test_a_ca_that_is_certified_again_can_keep_its_key(vault):
+@pytest.mark.parametrize("reason", ["cessationOfOperation", "keyCompromise"])
+def test_a_revocation_affects_other_chains_only_after_a_compromise(vault, reason):
     root, ca = Key("root"), Key("CA")
-    old, new = ca.issue(7), ca.issue(1)
-    revoke(vault, root.certify(ca, 9))
-    assert revoked_cas.find_invalid(vault, [old, new]) == {old, new}
+    leaf, revoked = ca.issue(5), root.certify(ca, 7)
 
-    observe(vault, root.certify(ca, 3))
+    revoke(vault, revoked, reason)
 
-    assert revoked_cas.find_invalid(vault, [old, new]) == {old}
-
-
-def test_an_earlier_ca_certificate_does_not_make_up_for_the_revoked_one(vault):
-    root, ca = Key("root"), Key("CA")
-    leaf = ca.issue(1)
-    observe(vault, root.certify(ca, 9))
-
-    revoke(vault, root.certify(ca, 3))
-
-    assert revoked_cas.find_invalid(vault, [leaf]) == {leaf}
+    assert is_invalid(vault, leaf, revoked)
+    for chain in ([], [root.certify(ca, 9)], [root.certify(ca, 1)], [ca.certify(ca, 9)]):
+        assert is_invalid(vault, leaf, *chain) == (reason == "keyCompromise")
+    assert not is_invalid(vault, root.issue(1), revoked)
 
 
-def test_cas_that_have_certified_each_other_are_evaluated(vault):
-    first, second = Key("first"), Key("second")
-    leaf = first.issue(1)
+def test_an_intermediate_of_a_stolen_root_can_be_certified_again(vault):
+    stolen, ca = Key("root"), Key("CA")
+    leaf, old, new = ca.issue(5), stolen.certify(ca, 7), Key("new root").certify(ca, 1)
+    observe(vault, old)
+    index(vault, ca, old)
 
-    revoke(vault, first.certify(second, 9))
-    revoke(vault, second.certify(first, 9))
+    ban(vault, stolen.certify(stolen, 9))
 
-    assert revoked_cas.find_invalid(vault, [leaf]) == {leaf}
+    assert is_invalid(vault, leaf, old) and is_invalid(vault, leaf)
+    assert not is_invalid(vault, leaf, new)
+    observe(vault, new)
+    assert is_invalid(vault, leaf, old) and not is_invalid(vault, leaf)
+
+
+def test_the_index_alone_blocks_nothing(vault):
+    first, second, unknown = Key("first"), Key("second"), Key("unknown")
+    index(vault, unknown, unknown.certify(unknown, 9))
+    for issuer, subject in ((first, second), (second, first)):
+        certificate = issuer.certify(subject, 9)
+        observe(vault, certificate)
+        index(vault, subject, certificate)
+
+    assert not is_invalid(vault, first.issue(1))
+    assert not is_invalid(vault, unknown.issue(1))
+
+
+def test_an_index_entry_for_another_key_is_ignored(vault):
+    stolen, genuine = Key("stolen"), Key("genuine")
+    root = stolen.certify(stolen, 9)
+    ban(vault, root)
+
+    index(vault, genuine, root)
+
+    assert not is_invalid(vault, genuine.issue(1))
 
 
 def test_forged_certificates_of_a_stolen_key_do_not_affect_another_ca(vault):
@@ -114,4 +143,4 @@ def test_forged_certificates_of_a_stolen_key_do_not_affect_another_ca(vault):
 
     ban(vault, stolen.certify(stolen, 9, identifier=genuine.identifier))
 
-    assert revoked_cas.find_invalid(vault, [genuine.issue(5)]) == set()
+    assert not is_invalid(vault, genuine.issue(5))

@@ -8,12 +8,17 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+import ssl
 from pathlib import Path
 
 import pytest
+from issuers.authorities import authority
 from rotation.removal_site import Site
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
     alarms,
@@ -163,13 +168,20 @@ def test_freezes_keep_their_bytes_unless_their_number_is_taken(site, copy):
         assert freezes.freeze(vault, other, "first").number == 2
 
 
-def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy):
+@pytest.mark.parametrize("is_banned", [True, False])
+def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy, tmp_path, is_banned):
+    root = ssl.PEM_cert_to_DER_cert(authority(tmp_path / "ca").certificate.read_text())
+    key_id = identity.key_id_of_certificate(root)
+    ca_id = revoked_cas.compute_identifiers(identity.public_key_of_certificate(root))[0]
     with editing(copy) as vault:
-        bans.add(vault, {DIGEST: ""}, "stolen")
-        revoked_cas.add(vault, {"abcd": DIGEST})
+        if is_banned:
+            bans.add(vault, {key_id: ""}, "stolen")
+            ca_notes.record_stolen(vault, [key_id], [root])
+        else:
+            ca_notes.record_reported(vault, [root], [canonical.hash_bytes(root)], "keyCompromise")
     merge(site, copy, accept_rollback="disk failure")
     with site.open_vault() as vault:
-        assert revoked_cas.read(vault, ["abcd"]).invalidates("abcd", "2030-01-01T00:00:00Z")
+        assert revoked_cas.read(vault, [ca_id]).invalidates(ca_id)
 
 
 def test_an_unfinished_departure_stays_unfinished(site, copy):
