@@ -12,9 +12,9 @@
   vars:
     __keyops_runs_on: controller_and_hosts
 
+# No play here sets a connection: a task that is delegated to a CA's host would inherit it, and run on the controller.
 - name: Ban the keys
   hosts: localhost
-  connection: local
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
@@ -69,7 +69,6 @@
 # A replacement is generated after the ban, and a banned key is never restored.
 - name: Ban the keys that only a host knows
   hosts: localhost
-  connection: local
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   tasks:
@@ -91,7 +90,6 @@
 
 - name: Revoke and report
   hosts: localhost
-  connection: local
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:

@@ -9,6 +9,7 @@
 - name: Renew the CRL on the controller, as the user who runs the play
   ansible.builtin.include_tasks: renew_crl_at_ca.yml
   vars:
+    ansible_connection: local  # an inventory may list localhost without it
     ansible_become: false  # overrides the inventory's variable, which the keyword does not
   when: "'host' not in __keyops_ca"
 

@@ -9,6 +9,7 @@
 - name: Sign on the controller, as the user who runs the play
   ansible.builtin.include_tasks: sign_batch.yml
   vars:
+    ansible_connection: local  # an inventory may list localhost without it
     ansible_become: false  # overrides the inventory's variable, which the keyword does not
   when: "'host' not in __keyops_ca"
 

@@ -104,6 +104,37 @@ def test_a_second_run_finishes_the_host_that_was_down(fleet, start, tmp_path):
         assert (tmp_path / "report").read_text().count(f":{KEY} (key ") == 3
 
 
+def test_a_ca_behind_ssh_revokes_on_its_own_host(fleet, tmp_path):
+    """The inventory has no ansible_connection, and only host2 has the CA's files."""
+    fleet.shell("host1", "rm -rf /etc/nginx/tls /etc/nginx/sites-enabled/tls /var/lib/keyops")
+    fleet.shell(
+        "host2",
+        "mkdir -m 700 /srv/ca; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 900 "
+        "-keyout /srv/ca/ca.key -out /srv/ca/ca.pem -subj /CN=CA -addext keyUsage=critical,keyCertSign,cRLSign",
+    )
+    root = tmp_path / "root.pem"
+    root.write_text(fleet.shell("host2", "cat /srv/ca/ca.pem"))
+    variables = {
+        "keyops_issuer": {"authority": {"host": "host2", "key": "/srv/ca/ca.key", "certificate": "/srv/ca/ca.pem"}},
+        "keyops_vault": {"path": str(tmp_path / "vault" / "vault.db")},
+        "keyops_audit_paths": ["/etc/nginx"],
+    }
+    fleet.write_inventory(variables, {"host1": {"keyops_keys": [{**describe_key(NAME), "reload": []}]}})
+    fleet.play("keyops.lifecycle.provision", "-e", "keyops_hosts=host1")
+
+    stolen = f"keyops_hosts=host1 keyops_compromised_certificate={tmp_path}/current.pem"
+    for playbook, options in (
+        ("compromise", stolen),
+        ("compromise", f"{stolen} keyops_revoke_first=true"),
+        ("retire_host", "keyops_host=host1"),
+    ):
+        certificate = fleet.shell("host1", f"cat {CERTIFICATE}")
+        (tmp_path / "current.pem").write_text(certificate)
+        fleet.play(f"keyops.lifecycle.{playbook}", "-e", f"{options} keyops_reason=test")
+        crl = fleet.shell("host2", "cat /srv/ca/ca-records/*/crl.pem")
+        assert "certificate revoked" in verify(certificate, root, crl)
+
+
 def test_an_unknown_service_keeps_no_other_from_being_reloaded(fleet, tmp_path):
     with start_file_ca(tmp_path) as (variables, root, _read_crl):
         fleet.shell("host1", "rm -rf /etc/nginx/tls /etc/nginx/sites-enabled/tls /var/lib/keyops")

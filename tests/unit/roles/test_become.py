@@ -2,9 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""No task on the controller escalates because the inventory has ``ansible_become: true`` for all hosts.
+"""The controller and the hosts do not get each other's settings.
 
-That variable overrides the keyword ``become: false``; only a variable of the play or the task overrides it in turn.
+- No task on the controller escalates because the inventory has ``ansible_become: true`` for all hosts. That variable
+  overrides the keyword ``become: false``; only a variable of the play or the task overrides it in turn.
+- No play that delegates to a host sets a connection, because the delegated task would inherit it.
 """
 
 from __future__ import annotations
@@ -60,15 +62,49 @@ def locate_included(options: Any, directory: Path) -> list[Path]:
     return [CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")]
 
 
+def read_variables(play: dict, directory: Path) -> dict:
+    variables = dict(play.get("vars", {}))
+    for name in play.get("vars_files", []):
+        variables.update(load(directory / name))
+    return variables
+
+
+def list_tasks(play: dict) -> list[dict]:
+    roles = [{"ansible.builtin.import_role": {"name": role}} for role in play.get("roles", [])]
+    return play.get("pre_tasks", []) + roles + play.get("tasks", []) + play.get("post_tasks", [])
+
+
+def find_delegated_to_hosts(tasks: list[dict], directory: Path) -> Iterator[str]:
+    for task in tasks:
+        action = next((name for name in task if "." in name), "")
+        if task.get("delegate_to", "localhost") != "localhost":
+            yield task["name"]
+        elif not action:
+            yield from find_delegated_to_hosts(task["block"] + task.get("rescue", []) + task.get("always", []), directory)
+        elif action.endswith(("_tasks", "_role")):
+            for file in locate_included(task[action], directory):
+                yield from find_delegated_to_hosts(load(file), file.parent)
+
+
+def test_no_play_with_its_own_connection_delegates_to_a_host() -> None:
+    for path in CHECKOUT.glob("playbooks/**/*.yml"):
+        for play in load(path) if path.parent.name in ("playbooks", "imports") else ():
+            if "connection" in play or "ansible_connection" in read_variables(play, path.parent):
+                assert not list(find_delegated_to_hosts(list_tasks(play), path.parent)), path
+
+
+def test_a_delegation_is_found_through_roles_and_includes() -> None:
+    path = CHECKOUT / "playbooks/compromise.yml"
+    assert list(find_delegated_to_hosts(list_tasks(load(path)[-1]), path.parent))
+
+
 @pytest.mark.parametrize("path", sorted(CHECKOUT.glob("playbooks/*.yml")), ids=lambda path: path.stem)
 def test_plays_on_the_controller(path: Path) -> None:
     for play in load(path):
-        sources = [play.get("vars", {}), *(load(path.parent / name) for name in play.get("vars_files", []))]
-        if not any(source.get("ansible_become") is False for source in sources):
-            roles = [{"ansible.builtin.import_role": {"name": role}} for role in play.get("roles", [])]
-            tasks = [task for part in ("pre_tasks", "tasks", "post_tasks") for task in play.get(part, [])]
+        if read_variables(play, path.parent).get("ansible_become") is not False:
+            tasks = list_tasks(play)
             local = "localhost" in play.get("hosts", "").split(":")
-            assert not list(find_escalating(roles + tasks, path.parent, local)), "set ansible_become: false in vars"
+            assert not list(find_escalating(tasks, path.parent, local)), "set ansible_become: false in vars"
 
 
 def test_tasks_delegated_to_the_controller() -> None:
