@@ -109,7 +109,7 @@ results:
       type: list
       elements: str
     new:
-      description: Whether this run wrote these files.
+      description: Whether this run wrote these files, or is the first to report those that a recovery request wrote.
       returned: success
       type: bool
     optional:

@@ -2,7 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Write the letters to recovery agents that are due, and withdraw all others."""
+"""Write the letters to recovery agents that are due, and withdraw all others.
+
+A job may mail the letters that recovery_agents reports as new. A letter that a recovery request writes therefore has an
+empty marker file in the outbox, until that module has reported it.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from pathlib import Path
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
@@ -80,14 +85,20 @@ class Outbox:
             The status and files of each open letter, and whether any letter is new or was withdrawn.
         """
         existing_ids = self._list_files().keys()
+        unreported_ids = self._list_unreported()
         rows, _replaced_ids = self._write_due(due_letters, optional)
+        for letter_id, row in rows.items():
+            row["new"] |= letter_id[:12] in unreported_ids and row["state"] != DECLINED
         has_new_list = mailbox.publish(self.vault, rows)
         self._remove_files(existing_ids - {letter_id[:12] for letter_id in rows})
+        self._remove_markers(unreported_ids)
         return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
 
     def add(self, due_letters: DueLetters) -> tuple[list[Row], bool]:
-        """Do the same as ``write``, but leave all other letters open."""
+        """Do the same as ``write``, but leave all other letters open. The next ``write`` reports these as new."""
         rows, replaced_ids = self._write_due(due_letters, ())
+        # Before the vault lists the letters: if the run is killed earlier, the next one writes new ones.
+        self._mark_unreported([letter_id for letter_id, row in rows.items() if row["new"]])
         has_new_list = mailbox.amend(self.vault, rows, replaced_ids)
         self._remove_files(replaced_ids)
         return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
@@ -130,6 +141,25 @@ class Outbox:
         for letter_id in letter_ids:
             for path in existing_files.get(letter_id[:12], ()):
                 safe_files.remove(path)
+        self._remove_markers(self._list_unreported() & {letter_id[:12] for letter_id in letter_ids})
+
+    def _get_marker_path(self, letter_id: str) -> str:
+        return f"{self.directory}/outbox/.{letter_id[:12]}.unreported"
+
+    def _list_unreported(self) -> set[str]:
+        """Return the first 12 digits of the ID of each letter that has a marker."""
+        if not self.directory:
+            return set()
+        return {path.stem[1:] for path in Path(self.directory, "outbox").glob(".*.unreported")}
+
+    def _mark_unreported(self, letter_ids: Collection[str]) -> None:
+        if not self.check_mode:
+            safe_files.write_new([NewFile(self._get_marker_path(letter_id), b"") for letter_id in letter_ids])
+
+    def _remove_markers(self, letter_ids: Collection[str]) -> None:
+        if not self.check_mode:
+            for letter_id in letter_ids:
+                safe_files.remove(self._get_marker_path(letter_id))
 
     def _needs_new_files(self, sent: SentLetter, files: Sequence[str]) -> bool:
         """Return whether the task files for a recovery agent must be rewritten: one is missing, or the task failed."""

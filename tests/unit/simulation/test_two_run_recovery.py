@@ -95,7 +95,7 @@ def test_request_writes_the_letters_and_recover_reads_the_replies(site):
     assert len(site.list_inbox()) == 2 and not site.key.exists()
     site.run("recover")
 
-    assert site.key.exists() and not site.list_inbox() and not site.list_letters()
+    assert site.key.exists() and not site.list_inbox() and not list(site.office.outbox.iterdir())
     status = drill.read_status_file(site.world)
     assert not status["letters"] and not status["requests"]
     assert status["certificates"]["counts"]["valid"] == 1 and not status["certificates"]["unknown"]

@@ -65,3 +65,26 @@ def test_the_earlier_approval_of_an_agent_who_declines_is_not_stored(recovery, m
     recovery.answer("anna", "--decline", "wrong host")
     recovery.fail("anna approved, and then DECLINED: wrong host")
     assert not recovery.read_approvals() and len(list(recovery.post.inbox.iterdir())) == 2
+
+
+def list_new_approvers(result):
+    return [row["agent"] for row in result["results"] if row["step"] == "approve" and row["new"] and row["files"]]
+
+
+def test_the_letters_of_a_request_are_new_in_one_real_run_of_recovery_agents(recovery):
+    letters = sorted(recovery.post.outbox.glob("*-approve-*"))
+
+    assert len(list_new_approvers(recovery.post.run(check_mode=True))) == 3
+    assert len(list_new_approvers(recovery.post.run())) == 3
+    assert not list_new_approvers(recovery.post.run())
+    assert sorted(recovery.post.outbox.glob("*-approve-*")) == letters
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("arguments", [(), ("--decline", "wrong host")])
+def test_an_answered_letter_is_not_new(recovery, arguments):
+    recovery.answer("anna", *arguments)
+
+    names = list_new_approvers(recovery.post.run())
+    assert len(names) == 2 and "anna" not in names
+    assert not list(recovery.post.outbox.glob(".*"))
