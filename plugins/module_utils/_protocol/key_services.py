@@ -83,9 +83,11 @@ class AttemptRequest(TypedDict):
     running: list[str]
     #: The stopped services that the service manager reports as failed.
     failed: list[str]
+    #: By service name, the units that run its processes if it has none itself.
+    parts: dict[str, list[str]]
 
 
-#: By key reference, those of its services that must be running after the notification.
+#: By key reference, those of its services and their parts that must be running after the notification.
 AttemptReply = dict[str, list[str]]
 
 

@@ -59,7 +59,10 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[dict[str, list[st
     expected = {}
     for item in task.params["keys"]:
         key = item["key"]
-        expected[key] = sorted(awaited.intersection([*item["reload"], *item["restart"]]))
+        units = []
+        for name in awaited.intersection([*item["reload"], *item["restart"]]):
+            units += [name, *request["parts"].get(name, ())]
+        expected[key] = sorted(awaited.intersection(units))
         # A service stays in the note although the item no longer names it, since that may be a typing error.
         running = tuple(sorted({*expected[key], *(notes[key].running or ())}))
         if notes[key].running != running and not task.check_mode:

@@ -8,6 +8,7 @@ A notification has one or two rounds. In the second, the services are notified o
 
 - A service that is running is reloaded or restarted, and must be running afterwards. So must one that an earlier
   notification has left down. Any other stopped service stays stopped.
+- The same holds for the parts of a notified unit that has no process (service_states.py).
 - If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
   restored, but never a banned key or a revoked or expired certificate.
 - An unknown service, a unit that does not finish reloading, and a failure in the user's own tasks say nothing about
@@ -48,8 +49,10 @@ class Notification(TypedDict):
 
     #: The keys of the present round.
     pending: list[Row]
-    #: By key reference, the services that must be running after this round.
+    #: By key reference, the services and their parts that must be running after this round.
     expected: dict[str, list[str]]
+    #: By service name, its parts that must be running after this round.
+    parts: dict[str, list[str]]
     #: By service name, why the service manager cannot report its state.
     unknown: dict[str, str]
     #: The keys of the present round that have no ``verify``.
@@ -110,6 +113,7 @@ def start(rows: list[Row]) -> Notification:
     return Notification(
         pending=[row for row in rows if row["pending"]],
         expected={},
+        parts={},
         unknown={},
         unverified=[],
         not_notified={},
@@ -130,9 +134,28 @@ def list_services(rows: list[Row]) -> list[str]:
 
 
 def list_unverified_services(notification: Notification) -> list[str]:
-    """Return the services of the pending keys that have no ``verify``."""
-    unverified = set(notification["unverified"])
-    return list_services([row for row in notification["pending"] if row["key"] in unverified])
+    """Return the services and parts that must be running for a key that has no ``verify``."""
+    names = []
+    for key in notification["unverified"]:
+        names += notification["expected"][key]
+    return list(dict.fromkeys(names))
+
+
+def note_parts(notification: Notification, parts: Mapping[str, list[str]]) -> None:
+    """Record which of each service's parts must be running afterwards."""
+    expected: set[str] = set()
+    for names in notification["expected"].values():
+        expected.update(names)
+    expected.difference_update(notification["unknown"])
+    notification["parts"] = {name: sorted(expected.intersection(units)) for name, units in parts.items()}
+
+
+def find_inherited_actions(notification: Notification, requested: Mapping[str, str]) -> dict[str, str]:
+    """Return, for each part of the notified services, the action that systemd passes on to it."""
+    inherited: dict[str, str] = {}
+    for name, state in requested.items():
+        inherited.update(dict.fromkeys(notification["parts"].get(name, ()), state))
+    return inherited
 
 
 def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
@@ -166,7 +189,7 @@ def _note_not_notified(notification: Notification, row: Row, names: list[str], r
 
 
 def plan_actions(notification: Notification, before: Mapping[str, Observation]) -> list[Action]:
-    """Return one action for each service that must be running afterwards."""
+    """Return one action for each service that must be running afterwards, and for each such part that is down."""
     expected = set()
     restarted = set()
     for row in notification["pending"]:
@@ -178,6 +201,12 @@ def plan_actions(notification: Notification, before: Mapping[str, Observation]) 
         if name in expected and name not in notification["unknown"]:
             can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
             actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))
+
+    requested = {action["name"]: action["state"] for action in actions}
+    for part in find_inherited_actions(notification, requested):
+        # systemd passes an action on only to the parts that are running.
+        if part not in requested and before[part].state in (State.STOPPED, State.FAILED):
+            actions.append(Action(name=part, state="restarted"))
     return actions
 
 

@@ -11,6 +11,7 @@ key_services evaluates them.
   notified once it has finished, or not at all.
 - A unit may be active as soon as its process exists, and exit when it reads the key. Where no ``verify`` would reveal
   that, the services are queried again after the settling time.
+- systemd passes a reload or restart on to a unit's parts (service_states.py), so those are observed too.
 - All services of a host share each pause, and check mode has none.
 """
 
@@ -49,7 +50,7 @@ def reload(
     if not pending["services"]:
         return {**pending, "observed": {**observed, "notification": pending["notification"]}}
 
-    before = _query(manager, pending["services"])
+    before = _query_with_parts(manager, pending["services"])
     result = run_step({"notification": pending["notification"], "before": before})
     requested = {action["name"]: action["state"] for action in result["actions"]}
     replies: _Results
@@ -58,7 +59,10 @@ def reload(
     else:
         replies = _notify(manager, requested, before)
         unverified = service_outcomes.list_unverified_services(result["notification"])
-        observed.update(_observe(manager, requested, replies, unverified, settling_time))
+        inherited = service_outcomes.find_inherited_actions(result["notification"], requested)
+        _await_restarts(manager, inherited)
+        skipped = [name for name in requested if service_states.is_reloading(replies[name])]
+        observed.update(_observe(manager, {**inherited, **requested}, skipped, unverified, settling_time))
 
     observed["notification"] = result["notification"]
     observed["actions"] = {name: service_states.shorten(reply) for name, reply in replies.items()}
@@ -90,12 +94,25 @@ def _notify(manager: Manager, requested: Mapping[str, str], before: _Results) ->
     return replies
 
 
+def _await_restarts(manager: Manager, parts: Iterable[str]) -> None:
+    """Wait for the parts that are still restarting. systemctl waits only for the unit that it was given."""
+    for pause in service_outcomes.RELOAD_PAUSES:
+        parts = [name for name, query in _query(manager, parts).items() if service_states.is_restarting(query)]
+        if not parts:
+            return
+        sleep(pause)
+
+
 def _observe(
-    manager: Manager, requested: Mapping[str, str], replies: _Results, unverified: Collection[str], settling_time: float
+    manager: Manager,
+    requested: Mapping[str, str],
+    skipped: Collection[str],
+    unverified: Collection[str],
+    settling_time: float,
 ) -> dict[str, Any]:
     """Return the services' final states as ``after``, and as ``exited`` those that systemd has restarted meanwhile."""
     first = _query(manager, requested)
-    notified = [name for name in requested if not service_states.is_reloading(replies[name])]
+    notified = [name for name in requested if name not in skipped]
     running = [name for name in notified if service_states.is_running(first[name])]
     watched = [name for name in running if name in unverified]
 
@@ -112,6 +129,18 @@ def _observe(
 
     count = service_states.count_automatic_restarts
     return {"after": after, "exited": [name for name in running if count(after[name]) > count(first[name])]}
+
+
+def _query_with_parts(manager: Manager, names: Iterable[str]) -> _Results:
+    """Query these services, and their direct and indirect parts."""
+    results: _Results = {}
+    remaining = list(names)
+    while remaining:
+        name = remaining.pop(0)
+        if name not in results:
+            results.update(_query(manager, [name]))
+            remaining += service_states.list_direct_parts(results[name])
+    return results
 
 
 def _query(manager: Manager, names: Iterable[str]) -> _Results:

@@ -2,7 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the results of the module ``ansible.builtin.service``."""
+"""Read the results of the module ``ansible.builtin.service``.
+
+A systemd unit without a process stays active whatever happens to the service. Debian's postgresql.service is one: the
+database runs in its *parts*, the units that it consists of.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 
 ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400
-_PROPERTIES = ("ActiveState", "NRestarts")
+_PROPERTIES = ("ActiveState", "ConsistsOf", "Id", "NRestarts", "SubState", "Type")
 
 
 class State(enum.Enum):
@@ -83,9 +87,43 @@ def is_reloading(result: ServiceResult) -> bool:
 
 def count_automatic_restarts(result: ServiceResult) -> int:
     """Return how often systemd has restarted the unit because it exited; 0 if that is not reported."""
-    status = result.get("status")
-    count = str(status.get("NRestarts")) if isinstance(status, Mapping) else ""
+    count = _get_property(result, "NRestarts")
     return int(count) if count.isdecimal() else 0
+
+
+def is_restarting(result: ServiceResult) -> bool:
+    """Return whether systemd is stopping or starting the unit."""
+    return _get_property(result, "ActiveState") in ("deactivating", "activating")
+
+
+def has_process(result: ServiceResult) -> bool:
+    """Return whether the service's state is that of a lasting process. Without systemd, that is assumed."""
+    if _get_property(result, "Id").endswith((".target", ".socket")):
+        return False
+    return _get_property(result, "Type") != "oneshot" and _get_property(result, "SubState") != "exited"
+
+
+def list_direct_parts(result: ServiceResult) -> list[str]:
+    """Return the services and targets that a unit without a process consists of."""
+    if has_process(result):
+        return []
+    # systemctl quotes a name that has an escape sequence, and doubles its backslashes.
+    names = [word.strip('"').replace("\\\\", "\\") for word in _get_property(result, "ConsistsOf").split()]
+    return [name for name in names if name.endswith((".service", ".target"))]
+
+
+def list_parts(name: str, results: Mapping[str, ServiceResult]) -> list[str]:
+    """Return the direct and indirect parts of a unit that have a process, as far as ``results`` has them."""
+    units = [name]
+    for unit in units:  # also visits those that it appends
+        units += [part for part in list_direct_parts(results[unit]) if part in results and part not in units]
+    return sorted(unit for unit in units[1:] if has_process(results[unit]))
+
+
+def _get_property(result: ServiceResult, name: str) -> str:
+    """Return a property of a systemd unit; an empty string if it is not reported."""
+    status = result.get("status")
+    return str(status.get(name, "")) if isinstance(status, Mapping) else ""
 
 
 def read_failures(results: Mapping[str, ServiceResult]) -> dict[str, str]:

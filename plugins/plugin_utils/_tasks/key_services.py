@@ -80,9 +80,11 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     """Have the host record which services are running, and return the actions for the service manager."""
     before = service_states.read_states(observed["before"])
     running_states = (State.RUNNING, State.RELOADING, State.STARTING)
+    services = service_outcomes.list_services(notification["pending"])
     request = protocol.AttemptRequest(
         running=[name for name, found in before.items() if found.state in running_states],
         failed=[name for name, found in before.items() if found.state is State.FAILED],
+        parts={name: service_states.list_parts(name, observed["before"]) for name in services},
     )
     keys = {row["key"] for row in notification["pending"]}
     reply = task.call(protocol.ATTEMPT, request, keys=_select_items(task, keys), observed=None)
@@ -93,6 +95,7 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     notification["expected"] = reply.relay
     notification["unknown"] = {name: found.message for name, found in before.items() if found.state is State.UNKNOWN}
     notification["unverified"] = [item["key"] for item in _select_items(task, keys) if not item["verify"]]
+    service_outcomes.note_parts(notification, request["parts"])
     service_outcomes.note_idle_services(notification, before)
     actions = service_outcomes.plan_actions(notification, before)
     notified = {action["name"] for action in actions}
@@ -100,6 +103,12 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     for name in request["failed"]:
         if name not in notified:
             warnings.append(f"{task.host}: {name} had failed before its key changed, and is not started")
+    for name in service_outcomes.list_unverified_services(notification):
+        if not (service_states.has_process(observed["before"][name]) or notification["parts"].get(name)):
+            warnings.append(
+                f"{task.host}: systemd tracks no process for {name}, so only verify can prove that the service works "
+                "with a new key. Set verify for its keys, or name the unit that runs the service"
+            )
     return {"changed": False, "results": notification["pending"], "actions": actions, "warnings": warnings}
 
 

@@ -36,6 +36,7 @@ class Service:
         served: What it has last loaded.
         actions: The reloads and restarts so far.
         pass_time: Changes the service while the product pauses.
+        properties: Its other properties in systemd.
     """
 
     load: Callable[[], object]
@@ -43,6 +44,7 @@ class Service:
     served: object = None
     actions: list[str] = field(default_factory=list)
     pass_time: Callable[[], None] | None = None
+    properties: dict[str, str] = field(default_factory=dict)
 
     def act(self, action: str) -> bool:
         """Reload or restart, and return whether that has succeeded. Only a failed restart leaves the service down."""
@@ -149,6 +151,13 @@ class Roles:
         self.down |= result["notification"]["down"]
         return result["notification"]
 
+    def _act(self, name: str, action: str) -> bool:
+        """Reload or restart a unit and its running parts. As with systemctl, a part's failure is not reported."""
+        for part in self.services[name].properties.get("ConsistsOf", "").split():
+            if self.services[part].state == "active":
+                self._act(part, action)
+        return self.services[name].act(action)
+
     def _notify(self, keys: list[dict], result: dict, check_mode: bool) -> dict:
         def run_step(observed: dict) -> dict:
             return self._run("key_services", "notification", check_mode, keys=keys, observed=observed)
@@ -158,8 +167,8 @@ class Roles:
             if name not in self.services:
                 return {"failed": True, "msg": f"Could not find the requested service {name}"}
             if is_query:
-                return {"status": {"ActiveState": self.services[name].state}}
-            if check_mode or self.services[name].act(state):
+                return {"status": {"ActiveState": self.services[name].state, **self.services[name].properties}}
+            if check_mode or self._act(name, state):
                 return {"changed": True}
             return {"failed": True, "msg": "Job failed"}
 

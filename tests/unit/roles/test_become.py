@@ -80,7 +80,9 @@ def find_delegated_to_hosts(tasks: list[dict], directory: Path) -> Iterator[str]
         if task.get("delegate_to", "localhost") != "localhost":
             yield task["name"]
         elif not action:
-            yield from find_delegated_to_hosts(task["block"] + task.get("rescue", []) + task.get("always", []), directory)
+            yield from find_delegated_to_hosts(
+                task["block"] + task.get("rescue", []) + task.get("always", []), directory
+            )
         elif action.endswith(("_tasks", "_role")):
             for file in locate_included(task[action], directory):
                 yield from find_delegated_to_hosts(load(file), file.parent)

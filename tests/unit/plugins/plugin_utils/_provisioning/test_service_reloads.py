@@ -23,6 +23,7 @@ class Host:
         self.host = "web1"
         self.params = {"keys": [{"key": KEY, "verify": verify}]}
         self.row = {"key": KEY, "reload": [], "restart": [], action: list(statuses), "pending": True, "error": None}
+        self.properties = {}
         self.pauses = []
         self.notified = []
 
@@ -34,10 +35,12 @@ class Host:
             return {"failed": True, "msg": "no such unit"}
         if not is_query and active_state != "reloading":  # Ansible would send a start
             self.notified.append((name, state))
-        return {"changed": not is_query, "status": {"ActiveState": active_state, "NRestarts": restarts or "0"}}
+        properties = {"ActiveState": active_state, "NRestarts": restarts or "0", **self.properties.get(name, {})}
+        return {"changed": not is_query, "status": properties}
 
     def call(self, _step, request, **_options):
-        return SimpleNamespace(relay={KEY: request["running"]})
+        units = set(request["parts"]).union(*request["parts"].values())
+        return SimpleNamespace(relay={KEY: [name for name in request["running"] if name in units]})
 
     def notify(self, settling_time=10):
         """Run one round, and return the key's verdict."""
@@ -46,9 +49,10 @@ class Host:
         def run_step(observed):
             return {**key_services._record_attempt(self, notification, observed), "notification": notification}
 
-        pending = {"services": list(self.statuses), "notification": notification}
+        pending = {"services": service_outcomes.list_services([self.row]), "notification": notification}
         with mock.patch.object(service_reloads, "sleep", self.pauses.append):
             result = service_reloads.reload(pending, run_step, self.manage, settling_time, self.check_mode)
+        self.warnings = result.get("warnings", [])
         return service_outcomes.evaluate(self.row, notification, service_outcomes.read_round(result["observed"]))
 
 
@@ -134,3 +138,44 @@ def test_the_services_of_a_key_without_its_certificate_are_named():
 def test_a_settling_time_out_of_range_is_refused(seconds):
     with pytest.raises(OptionError, match="keyops_settling_time must be from 0 to 3600"):
         service_reloads.check_settling_time(seconds)
+
+
+@pytest.mark.parametrize(
+    ("later", "is_down", "pauses"),
+    [
+        (["active"], False, [10]),
+        (["deactivating", "activating", "active"], False, [1, 2, 10]),
+        (["failed"], True, [10]),
+        (["active", "active", "failed"], True, [10]),
+        (["active", "active", "active 1"], True, [10]),
+    ],
+)
+def test_the_indirect_parts_of_a_unit_without_a_process_are_observed(later, is_down, pauses):
+    host = Host("restart", {"all.target": ["active"]})
+    host.statuses.update({"db.service": ["active"], r"db@a\x2db.service": ["active", *later]})
+    host.properties = {
+        "all.target": {"Id": "all.target", "ConsistsOf": "db.service backup.timer"},
+        "db.service": {"Type": "oneshot", "ConsistsOf": r'"db@a\\x2db.service" all.target'},
+    }
+
+    assert host.notify().is_down == is_down
+    assert (host.notified, host.pauses, host.warnings) == ([("all.target", "restarted")], pauses, [])
+
+
+@pytest.mark.parametrize(
+    ("properties", "verify", "warns"),
+    [
+        ({"Type": "oneshot"}, None, True),
+        ({"Type": "forking", "SubState": "exited"}, None, True),
+        ({"Type": "oneshot", "ConsistsOf": "stopped.service"}, None, True),
+        ({"Type": "oneshot"}, {"port": 443}, False),
+        ({"Type": "notify", "ConsistsOf": "never-queried.service"}, None, False),
+    ],
+)
+def test_a_unit_without_any_process_needs_verify(properties, verify, warns):
+    host = Host("reload", {"web": ["active"]}, verify)
+    host.statuses["stopped.service"] = ["inactive"]
+    host.properties["web"] = properties
+
+    assert host.notify().failures == ()
+    assert any("only verify" in warning for warning in host.warnings) == warns

@@ -741,3 +741,40 @@ def test_a_bought_certificate_that_is_older_than_the_installed_one_is_not_instal
     result = site.rotate(item)
     assert result["error_class"] == "CertificateRefused" and "older than the installed" in result["msg"]
     assert read_certificate(item) == installed and path.exists()
+
+
+def start_postgresql(site, item):
+    """Install Debian's unit with a running, a stopped and a failed cluster, and return the running one."""
+    clusters = "db@main.service db@stopped.service db@broken.service"
+    site.roles.services["db"] = Service(lambda: True, properties={"Type": "oneshot", "ConsistsOf": clusters})
+    site.roles.services["db@stopped.service"] = Service(lambda: None, "inactive")
+    site.roles.services["db@broken.service"] = Service(lambda: None, "failed")
+    return site.start(item, name="db@main.service")
+
+
+def test_a_key_that_stops_a_part_of_its_unit_is_rolled_back(site):
+    item = site.item("db", restart=["db"])
+    cluster = start_postgresql(site, item)
+    old_id = read_id(item)
+    site.reject_new(item)
+
+    result = site.replace(item)
+
+    assert result["error_class"] == "ServiceError" and "db@main.service is not running" in result["msg"]
+    assert "The services work with them" in result["msg"]
+    assert read_id(item) == old_id and cluster.served == [read_certificate(item)]
+
+
+@pytest.mark.system
+def test_a_part_that_was_left_down_is_awaited_in_later_runs(site):
+    item = site.item("db", restart=["db"])
+    cluster = start_postgresql(site, item)
+    old_id = read_id(item)
+    site.rejected = lambda _certificate: True
+    for _run in range(2):
+        assert "db@main.service is not running" in site.rotate(item, key_ids=[old_id])["msg"]
+
+    site.rejected = lambda _certificate: False
+    assert "error_class" not in site.rotate(item, key_ids=[old_id])
+    assert read_id(item) != old_id and cluster.served == [read_certificate(item)]
+    assert not site.roles.services["db@stopped.service"].actions + site.roles.services["db@broken.service"].actions
