@@ -145,8 +145,8 @@ options:
         description: >-
           Whether an old key that may have encrypted data is due for removal at the end of its retention period
           although the current recovery agents cannot recover it. That data is then permanently lost.
-          O(keys[].old_keys) takes precedence. This option also allows destroying such a signing key on a token that
-          cannot relabel it.
+          O(keys[].old_keys) takes precedence. This option also allows destroying such a signing key, or the key of a
+          CA, on a token that cannot relabel it.
         type: bool
         default: false
         version_added: 1.1.0

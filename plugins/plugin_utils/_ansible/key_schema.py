@@ -218,7 +218,9 @@ class DeclaredKey(TypedDict, total=False):
     destroy_unarchived: Annotated[
         bool,
         Option(
-            "Allow removing a decryption key that cannot be recovered.", ["private_key", "key_rotation"], "replacement"
+            "Allow removing a decryption key that cannot be recovered, or the key of this CA.",
+            ["private_key", "key_rotation"],
+            "replacement",
         ),
     ]
     archive: Annotated[

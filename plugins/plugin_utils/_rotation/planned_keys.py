@@ -316,7 +316,7 @@ def _plan(
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     warnings = list(plan.warnings)
     if not (key.is_delivered or key.leaves_old_key):
-        warnings.extend(predecessor_plans.list_warnings(row, records, criteria))
+        warnings.extend(predecessor_plans.list_warnings(row, records))
     return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
 
 

@@ -30,7 +30,7 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
         if item["old_keys"] == "keep":
             is_unwanted = False
         elif old["key_id"] in criteria.compromised:
-            is_unwanted = is_expendable(item, signs) or not signs or old["is_ca"]
+            is_unwanted = is_expendable(item, signs) or not signs
         elif old["is_ca"]:
             is_unwanted = False
         else:
@@ -60,11 +60,9 @@ def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_warnings(row: InspectionRow, records: KeyRecords, criteria: Criteria) -> Iterator[str]:
+def list_warnings(row: InspectionRow, records: KeyRecords) -> Iterator[str]:
     """Yield a warning for each predecessor that no rotation will remove: it only signs, or the key is missing."""
     for old in row["old"]:
-        if old["is_ca"] and old["key_id"] in criteria.compromised:
-            continue
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
         elif old["is_ca"] and _is_fully_replaced(old, row):

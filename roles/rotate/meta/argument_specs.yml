@@ -8,7 +8,7 @@ argument_specs:
     short_description: Rotate keys, archiving and certifying the new ones first
     description:
       - For each key that is due, a new key is generated, archived and certified. It then replaces the old key, and the services
-        are notified. An old decryption key is kept for its retention period; an old signing key is destroyed.
+        are notified. An old decryption key is kept for its retention period; an old signing key is destroyed, unless it is a CA's.
       - If a service rejects a signing key, the old one is restored. A key's problem fails the host after its other keys. The next run
         completes an interrupted one.
       - For a key on a card that is listed in C(keyops_exports), the new certificate is written to the card.
