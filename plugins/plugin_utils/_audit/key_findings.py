@@ -105,6 +105,7 @@ _KIND_BY_RULE = {
 _KeyType = tuple[str | None, str | None, str, str | None]
 #: A key's usage, and the key usage and extended key usage of its certificate.
 _CertificatePurposes = tuple[str | None, tuple[str, ...], tuple[str, ...]]
+_CAUSED_BY_CHECKOUTS = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
 
 
 @dataclass(frozen=True)
@@ -148,9 +149,20 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
 def evaluate_ca_key(key: ObservedKey, context: KeyContext) -> Iterator[Finding]:
     """Yield the findings about the file and the policy for a key that the inventory names as that of a CA."""
     usage = Usage("certificate_signing", {}, frozenset())
-    yield from _evaluate_file(key, usage, context)
-    yield from _evaluate_certificate_policy(key, usage, context)
-    yield from _evaluate_policy(key, usage, context)
+    findings = [
+        *_evaluate_file(key, usage, context),
+        *_evaluate_certificate_policy(key, usage, context),
+        *_evaluate_policy(key, usage, context),
+    ]
+    rules = context.policy.get_rules(usage.name) if context.policy else {}
+    own_rules = [rule for rule in rules.values() if rule.section == f"usages.{usage.name}" and not rule.is_inherited]
+    tolerated = []
+    # An encrypted key is often kept with the inventory, and Git stores neither its mode nor its owner.
+    if key.encrypted:
+        required = [_KIND_BY_RULE.get(rule.name) for rule in own_rules]
+        tolerated = [kind for kind in _CAUSED_BY_CHECKOUTS if kind not in required]
+    for finding in findings:
+        yield replace(finding, severity="low") if finding.kind in tolerated else finding
 
 
 class EarliestTime(NamedTuple):

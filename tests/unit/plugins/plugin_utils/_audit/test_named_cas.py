@@ -64,7 +64,20 @@ def test_age_and_certificate_of_the_ca(audit, ca: CaFiles) -> None:
 def test_readable_key_is_found_without_a_policy(audit, ca: CaFiles) -> None:
     ca.key.chmod(0o644)
     (row,) = audit({"web1": made.Host()}, renewal=name_default(ca))["audit"]["findings"]
-    assert (row["id"], row["place"]) == ("KL003", str(ca.key))
+    assert (row["id"], row["place"], row["severity"]) == ("KL003", str(ca.key), "high")
+
+
+@pytest.mark.parametrize(
+    ("policy", "severity"),
+    [(None, "low"), ("default", "low"), ({"usages": {"certificate_signing": {"maximum_mode": "0600"}}}, "high")],
+)
+def test_encrypted_key_may_have_the_mode_of_a_checkout(audit, ca: CaFiles, policy: object, severity: str) -> None:
+    key = serialization.load_pem_private_key(ca.key.read_bytes(), None)
+    encryption = serialization.BestAvailableEncryption(b"a passphrase")
+    ca.key.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
+    ca.key.chmod(0o664)
+    rows = audit({"web1": made.Host()}, renewal=name_default(ca), policy=policy)["audit"]["findings"]
+    assert [row["severity"] for row in rows if row["id"] == "KL003"] == [severity]
 
 
 @pytest.mark.parametrize("usage", [None, "certificate_signing"])
